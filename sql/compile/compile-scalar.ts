@@ -24,7 +24,7 @@ import type {
 import { isPlainComparison } from '../functions/operators/operators.ts';
 import { comparatorFor, groupKeyFor, isSameKey } from '../types/compare.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import type { Compiled, Frame } from './frame.ts';
+import type { Compiled, ScalarFrame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
 import { costlyInvariants, oncePerExecution } from './invariants.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
@@ -44,7 +44,7 @@ const SCALAR_BYTES = 200;
 export interface CompileEnv {
   /** Returns the slot of a column in the row, or undefined if the column comes from an outer query. */
   slotOf(id: ColumnId): number | undefined;
-  /** Returns the index of an outer query's column in `Frame.outer`. */
+  /** Returns the index of an outer query's column in `ScalarFrame.outer`. */
   outerSlotOf(column: ColumnScalar): number;
   subquery(scalar: SubqueryScalar): Compiled;
   /** In the conditions of a simple CASE, returns the value of the CASE operand. */
@@ -408,7 +408,7 @@ function compileIn(scalar: InScalar, env: CompileEnv): Compiled {
   if (scalar.items.every((item) => item.kind === 'constant' || item.kind === 'parameter')) {
     // The items are the same for all rows of an execution, so the set is built once per parameter array.
     const found = new WeakMap<readonly Datum[], ReadonlySet<unknown>>();
-    const keysOf = (frame: Frame): ReadonlySet<unknown> => {
+    const keysOf = (frame: ScalarFrame): ReadonlySet<unknown> => {
       let keys = found.get(frame.parameters);
       if (keys === undefined) {
         const values = items.map((item) => item(NO_ROW, frame));

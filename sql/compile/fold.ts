@@ -4,19 +4,25 @@
  */
 import type { Scalar } from '../algebra/scalar.ts';
 import type { Rel } from '../algebra/rel.ts';
-import { mapInputs, mapScalars, operandsOf, rewriteScalar, someScalar } from '../algebra/walk.ts';
+import {
+  mapInputs,
+  mapScalars,
+  operandsOf,
+  rewriteScalar,
+  someScalar,
+  isImmutable,
+} from '../algebra/walk.ts';
 import { constant, FALSE, TRUE } from '../binder/expressions/coerce.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext, Offloader } from '../functions/eval-context.ts';
 import { unreachable } from '../../src/base/assert.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
-import type { Frame } from './frame.ts';
+import type { ScalarFrame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
 import { DATE } from '../types/sql-type.ts';
 import { MICROS_PER_DAY } from '../types/calendar.ts';
-import { isImmutable } from '../algebra/walk.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes } from '../types/datum-size.ts';
 import type { OffloaderOf } from './costly-calls.ts';
@@ -252,6 +258,6 @@ const NOTHING: CompileEnv = {
   subquery: () => () => null,
 };
 
-function frameOf(ctx: EvalContext): Frame {
-  return { execution: undefined as never, parameters: [], ctx, outer: NO_ROW, memo: new Map() };
+function frameOf(ctx: EvalContext): ScalarFrame {
+  return { execution: undefined, parameters: [], ctx, outer: NO_ROW, memo: new Map() };
 }

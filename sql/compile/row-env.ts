@@ -1,13 +1,13 @@
 /** Compiles expressions over the rows of a plan node, and evaluates them in a frame. */
+import type { Datum, Row } from '../types/datum.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { ColumnId, ColumnScalar, Scalar, SubqueryScalar } from '../algebra/scalar.ts';
-import type { Evaluate, Predicate } from '../exec/operator.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
-import type { Compiled, Frame } from './frame.ts';
+import type { Compiled, ScalarFrame } from './frame.ts';
 import { mayOffload, sessionOffloader } from './costly-calls.ts';
 
-/** The correlated columns that a subplan takes from outer queries, in the order of `Frame.outer`. */
+/** The correlated columns that a subplan takes from outer queries, in the order of `ScalarFrame.outer`. */
 export class OuterColumns {
   readonly columns: ColumnScalar[] = [];
 
@@ -74,10 +74,15 @@ export class RowEnv implements CompileEnv {
   }
 }
 
-export function evaluateIn(compiled: Compiled, frame: Frame): Evaluate {
+export function evaluateIn(compiled: Compiled, frame: ScalarFrame): Evaluate {
   return (row) => compiled(row, frame);
 }
 
-export function predicateIn(compiled: Compiled, frame: Frame): Predicate {
+export function predicateIn(compiled: Compiled, frame: ScalarFrame): Predicate {
   return (row) => compiled(row, frame) === true;
 }
+
+export type Evaluate = (row: Row) => Datum;
+
+/** A condition on a row. A NULL result counts as false. */
+export type Predicate = (row: Row) => boolean;

@@ -33,7 +33,7 @@ import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { FOLD_CONTEXT } from './fold-context.ts';
-import type { Compiled, Frame } from './frame.ts';
+import type { Compiled, ScalarFrame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
 import { OuterColumns, RowEnv } from './row-env.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
@@ -86,8 +86,8 @@ export function contextIn(
   });
 }
 
-export function frameOf(ctx: EvalContext, parameters: readonly Datum[] = NO_ROW): Frame {
-  return { execution: undefined as never, parameters, ctx, outer: NO_ROW, memo: new Map() };
+export function frameOf(ctx: EvalContext, parameters: readonly Datum[] = NO_ROW): ScalarFrame {
+  return { execution: undefined, parameters, ctx, outer: NO_ROW, memo: new Map() };
 }
 
 export interface BoundOverRow {

@@ -1,7 +1,7 @@
 /** Compares rows by their evaluated sort keys, with the semantics of ORDER BY. */
 import type { Comparator } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
-import type { Evaluate } from './operator.ts';
+import type { Evaluate } from '../compile/row-env.ts';
 import type { SelectionOrder } from './vectors/first-rows.ts';
 
 export interface SortKey {

@@ -6,9 +6,10 @@
  * - `close` may be called early or after the end. It is idempotent and never throws.
  * - Every loop over rows counts them with a `Yielder`, which yields to the event loop and checks for cancellation.
  */
+import type { Predicate } from '../compile/row-env.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
-import type { Datum, Row } from '../types/datum.ts';
+import type { Row } from '../types/datum.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Work } from '../../src/base/work.ts';
@@ -51,10 +52,6 @@ export function* visitBatches(operator: Operator, visit: Visit, yielder: Yielder
     yield* yielder.each(batch, visit);
   }
 }
-
-export type Evaluate = (row: Row) => Datum;
-/** A condition on a row. A NULL result counts as false. */
-export type Predicate = (row: Row) => boolean;
 
 /** A batch ends at either limit; see `BatchMeter`. */
 export const BATCH_ROWS = 1000;

@@ -30,10 +30,10 @@ import type {
   TableDescriptor,
 } from '../catalog/descriptors.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import type { SchemaExpressions } from '../schema/schema-ports.ts';
+import type { SchemaExpressions } from './schema-expressions.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Predicate } from '../exec/operator.ts';
+import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { requireImmutable, textInIndex } from '../catalog/index-parts.ts';
 import {

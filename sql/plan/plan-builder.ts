@@ -71,7 +71,8 @@ import { buildWindow, comesInOrder } from './build/build-window.ts';
 import { buildScan } from './build/build-scan.ts';
 import type { Subplan } from './build/build-subquery.ts';
 import { compileSubquery, planSubquery } from './build/build-subquery.ts';
-import type { Compiled, Frame } from '../compile/frame.ts';
+import type { Compiled } from '../compile/frame.ts';
+import type { Frame } from './frame.ts';
 import { limitCost, sortCost, widthOf } from './explain/explain-costs.ts';
 import type { ExplainedSubplan } from './explain/explained.ts';
 import type { PushedReduction } from './fragments/distribute-scan.ts';
@@ -208,7 +209,8 @@ export class PlanBuilder {
       const known = planned?.get(scalar);
       if (known !== undefined) return known;
       const { subplan, hashed } = planSubquery(this, scalar);
-      const compiled = compileSubquery(scalar, { subplan, hashed }, env);
+      // An expression with a subquery is only evaluated within its plan, so its frame is a `Frame`.
+      const compiled = compileSubquery(scalar, { subplan, hashed }, env) as Compiled;
       const isRepeated = subplan.outer.columns.length > 0;
       this.subqueries.push({ plan: subplan.node, isRepeated, hashed: hashed?.node });
       planned?.set(scalar, compiled);

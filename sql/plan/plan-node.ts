@@ -7,7 +7,7 @@ import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
 import type { RuntimeFilter } from '../exec/vectors/row-tests.ts';
 import type { Row } from '../types/datum.ts';
-import type { Frame } from '../compile/frame.ts';
+import type { Frame } from './frame.ts';
 import type { Explained } from './explain/explained.ts';
 import type { OpenDistributedScan } from './fragments/distribute-scan.ts';
 import type { PointSource } from './points/point-plan.ts';

@@ -36,7 +36,7 @@ import { NeedsSnapshot } from '../exec/operators/latest-source.ts';
 import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
-import type { ResultColumn } from '../session/session-api.ts';
+import type { ResultColumn } from '../types/result-column.ts';
 import { avoidsLockWaits } from './build/build-lock.ts';
 import type { ChangeNode } from './changes/change-plan.ts';
 import type { ScanNode } from './build/build-scan.ts';
@@ -51,8 +51,9 @@ import {
   runWithModifyingCtes,
 } from './build/build-shared.ts';
 import { ConstantPlanner } from './constant-planner.ts';
-import type { Compiled, Frame } from '../compile/frame.ts';
-import { pointFrame, rootFrame } from '../compile/frame.ts';
+import type { Compiled } from '../compile/frame.ts';
+import type { Frame } from './frame.ts';
+import { pointFrame, rootFrame } from './frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { explained } from './explain/explained.ts';
@@ -61,13 +62,13 @@ import type { PointSource } from './points/point-plan.ts';
 import { commandTagPrefix, pointProject } from './points/point-plan.ts';
 import type {
   CursorKey,
-  Execution,
   HistoricalRelation,
   Plan,
   PlanRequest,
   Running,
   StatementPlanner,
 } from './statement-planner.ts';
+import type { Execution } from './execution.ts';
 import { withNamedReturning } from '../binder/named-oids.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
 import { tablesOf } from '../catalog/inheritance-tree.ts';

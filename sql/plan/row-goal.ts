@@ -9,7 +9,7 @@ import type { Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
-import type { Frame } from '../compile/frame.ts';
+import type { Frame } from './frame.ts';
 import { idOf } from '../optimize/access-path.ts';
 import { FILTER_FRACTION } from '../optimize/estimate.ts';
 import { expectedRows } from '../optimize/order-preservation.ts';

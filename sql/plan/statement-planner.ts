@@ -3,40 +3,30 @@
  * planner never waits for I/O: for a name that is not cached it throws `CatalogMiss`, and the session reads the catalog
  * and plans again. Plans are immutable and shared between sessions.
  */
-import type {
-  KvClient,
-  KvReads,
-  KvTxn,
-  LockOptions,
-  TableFence,
-} from '../../src/base/kv/kv-client.ts';
+import type { Execution } from './execution.ts';
+import type { TableFence } from '../../src/base/kv/kv-client.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { RowKeySet } from '../exec/spill/row-key-set.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Work } from '../../src/base/work.ts';
-import type { SchemaExpressions } from '../schema/schema-ports.ts';
+import type { SchemaExpressions } from './schema-expressions.ts';
 import type { ExplainRenderOptions } from './explain/explained.ts';
 import type { Instruments } from './explain/measured-node.ts';
-import type { StatementMemory } from '../exec/node-memory.ts';
-import type { RowSource } from '../exec/operators/scan-operators.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { CheckDescriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
-import type { ExecPorts, Operator, Predicate } from '../exec/operator.ts';
-import type { ReferentialWork, RelatedTables } from '../exec/constraints/referential-work.ts';
+import type { Operator } from '../exec/operator.ts';
+import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { PrivilegesPort } from '../binder/access/access-log.ts';
 import type { RowStatement } from '../parser/ast/ast-change.ts';
 import type { AsOf, Expr, Query } from '../parser/ast/ast.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { ResultColumn } from '../session/session-api.ts';
+import type { ResultColumn } from '../types/result-column.ts';
 import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import type { RowTriggerHost } from '../exec/triggers/trigger-host.ts';
-import type { RowWriter } from '../exec/tables/table-writer.ts';
 
 export type PlannedStatement = Query | RowStatement;
 
@@ -68,65 +58,6 @@ export interface CursorKey {
   readonly isLocked: boolean;
   /** True if the table has partitions or children. The only slot then contains the row's stored key. */
   readonly isInTree: boolean;
-}
-
-export interface HistoricalSource {
-  readonly reads: KvReads;
-  readonly openSystemRows: () => RowSource;
-}
-
-/**
- * State shared by the changes of a statement that has several, as with data-modifying CTEs. Each change reads the
- * tables as they were before the first one ran.
- */
-export interface SharedChangeState {
-  /** Keys of the rows written so far. The statement does not change a row twice. */
-  readonly written: RowKeySet;
-  /** Foreign key work that is postponed until all changes are done. */
-  references: ReferentialWork | undefined;
-}
-
-export type DistributionMode = 'never' | 'where it pays' | 'always';
-
-export interface Execution extends ExecPorts {
-  readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'uniqueInt'>;
-  /** Undefined if the statement is to be answered by a single latest read (see `Plan.isLatestRead`). */
-  readonly txn: KvTxn | undefined;
-  /** The source of the statement's table reads. If absent, reads see the transaction's current state. */
-  reads?: KvReads | undefined;
-  /** Whether scans run at the leaders of their ranges (see fragments/distribute-scan.ts). The default is 'never'. */
-  readonly spreading?: DistributionMode;
-  together?: SharedChangeState | undefined;
-  /** `TriggerHost.writeCount` before the statement fired its first trigger. */
-  firstWriteCount?: number | undefined;
-  /** The source to read from for each `AS OF SYSTEM TIME` clause, by clause index. */
-  past?: readonly HistoricalSource[] | undefined;
-  /**
-   * The current state of the database, which policies read in a historical transaction. Absent in other transactions.
-   */
-  readonly present?: (() => HistoricalSource) | undefined;
-  /** The statement's memory account. The caller that opens the plan must end it. */
-  memory?: StatementMemory | undefined;
-  /** Opens the rows of the system tables as of this statement. */
-  readonly openSystemRows: () => RowSource;
-  readonly parameters: readonly Datum[];
-  readonly evalContext: EvalContext;
-  readonly lock: LockOptions;
-  /**
-   * True in an explicit transaction block, where more statements or client delays may come before the commit. False if
-   * `isOneOfMany` is set.
-   */
-  readonly isInBlock: boolean;
-  /**
-   * True for one of many INSERTs run by a routine or a bulk load. As in a multi-row INSERT, the inserted rows are not
-   * locked.
-   */
-  readonly isOneOfMany: boolean;
-  /** Buffers the inserted rows to write them later. Set only for a plan with `isBareInsert`. */
-  hold?: ((writer: RowWriter, rows: readonly Row[]) => void) | undefined;
-  readonly related: RelatedTables;
-  /** Set for a row program that fires triggers. */
-  rowTriggers?: RowTriggerHost | undefined;
 }
 
 /** A running statement: its rows, and its command tag once all rows have been fetched. */

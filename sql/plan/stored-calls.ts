@@ -26,14 +26,22 @@ import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
 import type { Batch, Operator } from '../exec/operator.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { parseStatements } from '../parser/parse.ts';
-import type { CachedBinding, MemoryCharge, NestedRows, NestedStatement } from '../routines/host.ts';
-import type { RoutineHost, StatementText, Subtransaction } from '../routines/host.ts';
+import type {
+  CachedBinding,
+  MemoryCharge,
+  NestedRows,
+  NestedStatement,
+  RoutineHost,
+  StatementText,
+  Subtransaction,
+} from '../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../routines/language-options.ts';
 import { activationOf } from '../routines/programs.ts';
 import { listArray } from '../types/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
-import type { Execution, Plan, PlanRequest } from './statement-planner.ts';
+import type { Execution } from './execution.ts';
+import type { Plan, PlanRequest } from './statement-planner.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 
 /** Work limit for one call from a table's expression, including nested calls. One instruction counts as 1. */
@@ -168,7 +176,7 @@ export class StoredCalls implements RoutineHost {
     return basis === this;
   }
 
-  *execute(statement: NestedStatement): Steps<NestedRows> {
+  *execute(statement: NestedStatement<Plan>): Steps<NestedRows> {
     this.#count(QUERY_WORK);
     if (statement.parsed.statement.kind !== 'query') refuse();
     const plan = yield* statement.plan(false);

@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { Frame } from '../compile/frame.ts';
+import type { ScalarFrame } from '../compile/frame.ts';
 import { frameOf } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -83,7 +83,7 @@ export class Activation {
   readonly #program: Program;
   #at = 0;
   #next = 0;
-  #frame: Frame | undefined;
+  #frame: ScalarFrame | undefined;
   #memory: MemoryCharge | undefined;
   /** Bytes charged to the memory budget, by slot. */
   #chargedBytes: number[] | undefined;
@@ -106,7 +106,7 @@ export class Activation {
   }
 
   /** The frame in which expressions are evaluated. The routine's variables are its parameters. */
-  get frame(): Frame {
+  get frame(): ScalarFrame {
     const { evalContext } = this.host;
     if (this.#frame?.ctx !== evalContext) this.#frame = frameOf(evalContext, this.values);
     return this.#frame;

@@ -5,7 +5,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { Command, Raise } from '../parser/plpgsql/ast-plpgsql.ts';
-import type { Notice } from '../session/session-api.ts';
+import type { Notice } from '../errors/notice.ts';
 import { INT8, TEXT } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import type { Compiler } from './compiler.ts';

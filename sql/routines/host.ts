@@ -13,11 +13,11 @@ import type { RoutineCall } from '../catalog/routines.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
-import type { Plan } from '../plan/statement-planner.ts';
-import type { Notice } from '../session/session-api.ts';
+import type { Notice } from '../errors/notice.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { RecordField } from '../types/sql-type.ts';
 import type { LanguageOptions } from './language-options.ts';
+import type { ResultColumn } from '../types/result-column.ts';
 
 /**
  * A cached binding or plan that depends on the catalog. Sessions may share it, and each checks with `isValid` that it is
@@ -33,7 +33,7 @@ export interface StatementText {
   readonly parsed: ParsedStatement;
 }
 
-export interface NestedStatement extends StatementText {
+export interface NestedStatement<Plan = HostPlan> extends StatementText {
   variables(): Variables;
   readonly parameters: readonly Datum[];
   /**
@@ -89,7 +89,7 @@ export interface RoutineHost {
     variables: Variables,
     use: (ctx: BindContext) => T,
   ): Steps<CachedBinding<T>>;
-  plan(statement: StatementText, variables: Variables): Steps<CachedBinding<Plan>>;
+  plan(statement: StatementText, variables: Variables): Steps<CachedBinding<HostPlan>>;
   isValid(held: CachedBinding<unknown>): boolean;
   execute(statement: NestedStatement): Steps<NestedRows>;
   parse(text: string): Steps<readonly ParsedStatement[]>;
@@ -118,4 +118,9 @@ export interface RoutineHost {
   bytesOf(value: Datum): number;
   /** Returns the current location of each running routine, innermost first. */
   callStack(): string;
+}
+
+/** A statement's plan. The interpreter keeps it, and hands it back to the host that made it. */
+export interface HostPlan {
+  readonly columns: readonly ResultColumn[] | undefined;
 }

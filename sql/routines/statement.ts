@@ -2,6 +2,7 @@
  * Runs the SQL statements of a routine. Static statements are written in the body and cache their plans. Dynamic
  * statements are built as strings and planned on every run.
  */
+import type { HostPlan, NestedRows, StatementText } from './host.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Variables } from '../binder/variables.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -9,11 +10,9 @@ import type { Statement } from '../parser/ast/ast-statement.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
 import { findVariable, nameOfSlot, withName } from '../parser/plpgsql/names.ts';
-import type { Plan } from '../plan/statement-planner.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
-import type { NestedRows, StatementText } from './host.ts';
 import type { Conflict } from './site.ts';
 import { TrackedVariables, Site } from './site.ts';
 
@@ -35,7 +34,7 @@ export interface Runnable extends StatementText {
 export class StaticStatement {
   readonly #sql: Sql;
   readonly #conflict: Conflict;
-  readonly #plans: Site<Plan>;
+  readonly #plans: Site<HostPlan>;
 
   constructor(sql: Sql, conflict: Conflict) {
     this.#sql = sql;
@@ -53,7 +52,7 @@ export class StaticStatement {
     const unplanned = (statement: Statement): Runnable =>
       plannedOnce(activation, { text, parsed: { ...parsed, statement } }, variables(), parameters);
     if (withCursor !== undefined) return unplanned(withCursor);
-    const plan = (isAnew: boolean): Steps<Plan> =>
+    const plan = (isAnew: boolean): Steps<HostPlan> =>
       isAnew ? this.#plans.rebind(activation) : this.#plans.findOrBind(activation);
     return {
       text,
@@ -126,13 +125,17 @@ function plannedOnce(
 ): Runnable {
   function open(isInterleaved: boolean, statement = written.statement): Steps<NestedRows> {
     const own = { text, parsed: { ...written, statement } };
-    const plan = (): Steps<Plan> => planOf(host, own, variables);
+    const plan = (): Steps<HostPlan> => planOf(host, own, variables);
     return host.execute({ ...own, variables: () => variables, parameters, plan, isInterleaved });
   }
   return { text, parsed: written, open, given: () => [] };
 }
 
-function* planOf(host: Activation['host'], own: StatementText, variables: Variables): Steps<Plan> {
+function* planOf(
+  host: Activation['host'],
+  own: StatementText,
+  variables: Variables,
+): Steps<HostPlan> {
   return (yield* host.plan(own, variables)).value;
 }
 

@@ -21,7 +21,7 @@ import { indexPrefix } from '../../src/base/kv/keyspace.ts';
 import type { DroppedSpan } from '../../src/base/kv/space-admin.ts';
 import { GARBAGE_SPAN, buildKey } from '../catalog/catalog-keys.ts';
 import { decodeGarbage } from '../catalog/descriptor-codec.ts';
-import type { IndexBuild } from './index-build.ts';
+import type { IndexBuild } from '../exec/indexes/index-filler.ts';
 import { dropIfAbandoned, buildsIn } from './index-build.ts';
 
 export interface SweeperEnv {

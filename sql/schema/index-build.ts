@@ -9,6 +9,7 @@
  *
  * The leader drops an index only if its build key was unlocked at two checks a minute apart.
  */
+import type { IndexBuild } from '../exec/indexes/index-filler.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run, wait } from '../../src/base/steps.ts';
 import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
@@ -16,7 +17,6 @@ import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { internalError } from '../errors/sql-error.ts';
 import { CatalogCache } from '../catalog/catalog-cache.ts';
 import { BUILD_SPAN, buildKey } from '../catalog/catalog-keys.ts';
-import type { Garbage } from '../catalog/descriptor-codec.ts';
 import { decodeGarbage, encodeGarbage } from '../catalog/descriptor-codec.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { ObjectIds } from './object-ids.ts';
@@ -25,8 +25,6 @@ import { SchemaEditor } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { TxnCatalog, readAnywhere } from '../catalog/txn-catalog.ts';
 
-/** Identifies an index that needs a backfill. */
-export type IndexBuild = Garbage;
 export interface NamedBuild extends IndexBuild {
   readonly name: string;
 }

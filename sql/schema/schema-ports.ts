@@ -1,141 +1,17 @@
-/** The interfaces through which DDL statements use the session, the binder and the executor. */
+/** The interface through which DDL statements use their session. */
 import type { Steps } from '../../src/base/steps.ts';
 import type { SessionTxn, LockOptions, NodeInfo } from '../../src/base/kv/kv-client.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
-import type { Expr, Query } from '../parser/ast/ast.ts';
-import type { Datum } from '../types/datum.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import type { CatalogNames } from '../catalog/catalog-names.ts';
-import type {
-  CheckDescriptor,
-  ColumnDescriptor,
-  ForeignKeyDescriptor,
-  IndexDescriptor,
-  IndexExpression,
-  PolicyCondition,
-  SequenceDescriptor,
-  SequenceValue,
-  TableDescriptor,
-  ViewColumn,
-  ViewUse,
-} from '../catalog/descriptors.ts';
-import type { TableStatistics } from '../catalog/statistics.ts';
+import type { SequenceDescriptor, SequenceValue, TableDescriptor } from '../catalog/descriptors.ts';
 import type { NamedBuild } from './index-build.ts';
 import type { ObjectIds } from './object-ids.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
-import type { Member } from '../catalog/inheritance-tree.ts';
-import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
-import type { CreateTrigger } from '../parser/ast/ast-routine.ts';
-import type { TableWithConfigurations } from '../catalog/search-objects.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
 import type { Dependent } from './dependents.ts';
 import type { SchemaEditor } from './schema-change.ts';
-
-/**
- * Operations on a table's rows that a schema change needs, such as index backfills, table rewrites and constraint
- * validation.
- */
-export interface SchemaRows {
-  /** Backfills a new index. Fails with 23505 if the index is unique and the rows contain duplicates. */
-  fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void>;
-  /**
-   * Rewrites a table: passes every row of `from` through `change`, and writes the result to the primary and secondary
-   * indexes of `to`.
-   */
-  rewrite(
-    from: TableDescriptor,
-    to: TableDescriptor,
-    change: (row: readonly Datum[]) => Datum[],
-    /** False if `change` leaves every column value unchanged. */
-    isConverting: boolean,
-  ): Steps<void>;
-  /** Fails with 23502 if the column is NULL in any row. */
-  verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void>;
-  verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void>;
-  /** Calls `verify` with each value of the column. */
-  verifyColumn(
-    table: TableDescriptor,
-    ordinal: number,
-    verify: (value: Datum) => void,
-  ): Steps<void>;
-  /** Fails with 23503 if a row has no matching row in `referenced`. */
-  verifyForeignKey(
-    table: TableDescriptor,
-    key: ForeignKeyDescriptor,
-    referenced: TableDescriptor,
-    tree?: Member,
-  ): Steps<void>;
-  allRowsSatisfy(table: TableDescriptor, holds: (row: readonly Datum[]) => boolean): Steps<boolean>;
-  isEmpty(table: TableDescriptor): Steps<boolean>;
-  /** Returns whether the table has so many rows that writers should not be blocked while it is scanned. */
-  isLarge(table: TableDescriptor): Steps<boolean>;
-  /** Computes planner statistics from a sample of the table. Returns undefined if the table is empty. */
-  statistics(table: TableDescriptor): Steps<TableStatistics | undefined>;
-}
-
-/** Binds and checks the expressions of DDL statements, and converts them to the form that the catalog stores. */
-export interface SchemaExpressions {
-  /**
-   * Checks that a default expression can be assigned to the column, and returns its SQL text. `named` lists the
-   * user-defined types that the expression names.
-   */
-  defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly SqlType[]): string;
-  checkSql(expr: Expr, table: TableDescriptor): string;
-  generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
-  /** Binds an index expression. Fails with 42P17 if the expression is not immutable. */
-  indexExpression(expr: Expr, table: TableWithConfigurations): IndexExpression;
-  indexCondition(expr: Expr, table: TableDescriptor): string;
-  /**
-   * Returns the table's columns, checks and indexes with the embedded type `before` replaced by `after`. Stored
-   * expressions are rewritten so that they keep their meaning.
-   */
-  withType(
-    table: TableDescriptor,
-    before: SqlType,
-    after: SqlType,
-  ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'>;
-  /** Returns the names of the columns that the expression references. */
-  columnsOf(expr: Expr): readonly string[];
-  /**
-   * Evaluates a default expression once. Returns undefined if the expression is volatile or may have to wait, as
-   * `nextval()` does.
-   */
-  constantOf(sql: string, type: SqlType, named?: readonly SqlType[]): Datum | undefined;
-  /** Returns a function that evaluates a default expression for one row. The function may throw `EvaluationWait`. */
-  valueOf(sql: string, type: SqlType, named?: readonly SqlType[]): () => Datum;
-  /** Returns a function that throws if a value violates the constraints of a domain within `type`. */
-  valueCheck(type: SqlType): (value: Datum) => void;
-  /** Binds the query of a view. Throws `CatalogMiss` for a name that `names` has not loaded yet. */
-  view(query: Query, names: CatalogNames): BoundView;
-  /** Resolves the names in a SQL-standard routine body. May throw `CatalogMiss`. */
-  standardBody(routine: RoutineDescriptor, names: CatalogNames): ResolvedBody;
-  /** Binds the WHEN condition of a trigger. May throw `CatalogMiss`. */
-  triggerCondition(
-    expr: Expr,
-    table: TableDescriptor,
-    trigger: CreateTrigger,
-    names: CatalogNames,
-  ): PolicyCondition;
-  /** Binds the condition of a row security policy. May throw `CatalogMiss`. */
-  policyCondition(expr: Expr, table: TableDescriptor, names: CatalogNames): PolicyCondition;
-  /**
-   * Returns a function that computes a column's value in its new type, with the `USING` expression or else the
-   * assignment cast.
-   */
-  conversion(
-    table: TableDescriptor,
-    column: ColumnDescriptor,
-    type: SqlType,
-    using: Expr | undefined,
-  ): (row: readonly Datum[]) => Datum;
-}
-
-/** The query of a view, with all its names resolved. */
-export interface BoundView {
-  readonly columns: readonly ViewColumn[];
-  readonly query: Query;
-  readonly uses: readonly ViewUse[];
-}
+import type { SchemaExpressions } from '../plan/schema-expressions.ts';
+import type { SchemaRows } from '../exec/tables/schema-rows.ts';
 
 /** The role whose privileges apply to a statement. */
 export interface ActingUser {

@@ -5,6 +5,8 @@
  * Methods throw `SqlError`, which the connection turns into an ErrorResponse. By then, the session has already put its
  * transaction block into the failed state.
  */
+import type { ResultColumn } from '../types/result-column.ts';
+import type { Notice } from '../errors/notice.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Work } from '../../src/base/work.ts';
 import type { SqlError } from '../errors/sql-error.ts';
@@ -12,24 +14,8 @@ import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 
-export interface ResultColumn {
-  readonly name: string;
-  readonly type: SqlType;
-  /** The source table id and column number for RowDescription. Both are 0 unless the result is a plain table column. */
-  readonly tableId: number;
-  readonly columnNumber: number;
-}
-
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
-
-export interface Notice {
-  readonly severity: 'DEBUG' | 'LOG' | 'NOTICE' | 'WARNING' | 'INFO';
-  readonly sqlState: string;
-  readonly message: string;
-  readonly detail?: string | undefined;
-  readonly hint?: string | undefined;
-}
 
 /** A message sent by NOTIFY. */
 export interface Notification {

@@ -41,13 +41,8 @@ import { SequenceState } from './sequences/sequence-state.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
-import type {
-  ClientRules,
-  Notice,
-  ResultSink,
-  SessionEncryption,
-  SessionOptions,
-} from './session-api.ts';
+import type { ClientRules, ResultSink, SessionEncryption, SessionOptions } from './session-api.ts';
+import type { Notice } from '../errors/notice.ts';
 import { MessageTime } from './message-time.ts';
 import type { SessionEnv } from './session-env.ts';
 import { microsOfTimestamp } from './session-env.ts';
@@ -59,7 +54,8 @@ import type { StatementCache } from './run/statement-cache.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
 import { openSystemRows } from './system-rows.ts';
 import type { SystemCatalogs } from './system-rows.ts';
-import type { Execution, StatementPlanner } from '../plan/statement-planner.ts';
+import type { Execution } from '../plan/execution.ts';
+import type { StatementPlanner } from '../plan/statement-planner.ts';
 import { SLICE_MS, TimeSlice } from '../exec/time-slice.ts';
 import type { ChangeCounts } from '../statistics/change-counts.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';

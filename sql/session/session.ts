@@ -47,12 +47,12 @@ import type {
   PipelineKind,
   PipelineSink,
   PreparedDescription,
-  ResultColumn,
   ResultSink,
   Session,
   TransactionStatus,
   UpcomingStatement,
 } from './session-api.ts';
+import type { ResultColumn } from '../types/result-column.ts';
 import type { SessionActivity, SessionContext } from './session-context.ts';
 import type { SequenceState } from './sequences/sequence-state.ts';
 import type { SessionTimer } from './session-env.ts';

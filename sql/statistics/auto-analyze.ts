@@ -17,14 +17,20 @@ import type { AutoStatistics } from '../catalog/statistics.ts';
 import { newestById } from '../catalog/txn-catalog.ts';
 import { statisticsOf } from '../exec/tables/table-sample.ts';
 import { analyzeThreshold } from '../schema/storage-parameters.ts';
-import type { SessionEnv, SessionTimer } from '../session/session-env.ts';
 import type { ChangeCounts } from './change-counts.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
 import { readAllMaintenance, readJson, maintenanceOf, writeJson } from './table-maintenance.ts';
 
+interface Timer {
+  cancel(): void;
+}
+
 interface AutoAnalyzePorts {
   readonly kv: KvClient;
-  readonly env: SessionEnv;
+  readonly env: {
+    readonly clock: { wallMs(): number; monotonicMs(): number };
+    readonly scheduler: { after(delayMs: number, fn: () => void): Timer };
+  };
   readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'putStatistics'>;
   readonly changes: ChangeCounts;
 }
@@ -61,7 +67,7 @@ export class AutoAnalyze {
   readonly #abort = new AbortController();
   /** Maps a table ID to the number of the latest analysis whose statistics this node has loaded. */
   readonly #loadedAnalyses = new Map<number, number>();
-  #timer: SessionTimer | undefined;
+  #timer: Timer | undefined;
   /** True while tables are being analyzed, which can take many rounds. */
   #isBusy = false;
 

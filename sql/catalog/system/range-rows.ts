@@ -1,16 +1,20 @@
 /** The rows of pg_range. */
+import type { TypeDescriptor } from '../descriptors.ts';
 import { MULTIRANGES, boundTypeOf, subtypeOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SystemRow } from './system-row.ts';
 import { collationOf, operatorClassOf } from './type-facts.ts';
-import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import { typeOf } from '../descriptors.ts';
 
 export function builtInRangeRows(): Iterable<SystemRow> {
   return MULTIRANGES.map(rangeRow);
 }
 
-export function userRangeRows({ types }: SchemaSnapshot): Iterable<SystemRow> {
+export function userRangeRows({
+  types,
+}: {
+  readonly types: readonly TypeDescriptor[];
+}): Iterable<SystemRow> {
   return types
     .map(typeOf)
     .filter(({ name, domain }) => name === 'multirange' && !domain)

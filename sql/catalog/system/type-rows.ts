@@ -1,4 +1,5 @@
 /** The built-in rows of pg_type and related catalogs: Quorate's types, under PostgreSQL's OIDs. */
+import type { CollationDescriptor, TypeDescriptor } from '../descriptors.ts';
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
 import {
   allTypes,
@@ -16,8 +17,6 @@ import { SYSTEM_COLLATIONS } from '../collations.ts';
 import { functionOid } from './function-oids.ts';
 import { OWNER } from './oids.ts';
 import { ownedColumnsOf } from './owned-columns.ts';
-import type { TypeDescriptor } from '../descriptors.ts';
-import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
 import type { SystemRow } from './system-row.ts';
 import { DEFAULT_COLLATION, OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
 import { delimiterOf } from '../../types/modules/all-modules.ts';
@@ -163,7 +162,10 @@ export function* collationRows(): Iterable<SystemRow> {
   }
 }
 
-export function* userCollationRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+export function* userCollationRows(schema: {
+  readonly collations: readonly CollationDescriptor[];
+  schemaOid(name: string): number;
+}): Iterable<SystemRow> {
   for (const { id, schema: of, name, locale, owner = OWNER } of schema.collations) {
     const common = {
       oid: id,

@@ -16,7 +16,6 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { IndexBuild } from '../../schema/index-build.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { newestById } from '../../catalog/txn-catalog.ts';
 import type { DetailContext } from '../constraints/constraint-details.ts';
@@ -31,6 +30,12 @@ import { asBuffer, piecesIn } from './entry-values.ts';
 
 const BATCH_ROWS_MAX = 4000;
 const TXN_BYTES = 64 << 20;
+
+/** Identifies an index that needs a backfill. */
+export interface IndexBuild {
+  readonly tableId: number;
+  readonly indexId: number;
+}
 
 /** Backfills the index. Returns false if it has been dropped. Throws 23505 if a unique index has a duplicate key. */
 export function* fillIndex(ports: FillPorts, build: IndexBuild): Steps<boolean> {

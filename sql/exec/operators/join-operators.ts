@@ -9,7 +9,8 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating, unlessOffloaded } from '../evaluation-wait.ts';
-import type { Batch, ExecPorts, Operator, Predicate, Visit } from '../operator.ts';
+import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
+import type { Predicate } from '../../compile/row-env.ts';
 import { BATCH_ROWS, Yielder, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -10,7 +10,7 @@ import type { KvRow } from '../../../src/base/kv/kv-client.ts';
 import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { Predicate } from '../operator.ts';
+import type { Predicate } from '../../compile/row-env.ts';
 import { IndexCodec } from '../tables/table-codec.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
 import { decodeRow } from './scan-operators.ts';

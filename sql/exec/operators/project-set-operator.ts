@@ -6,7 +6,8 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
-import type { Batch, Evaluate, ExecPorts, Operator } from '../operator.ts';
+import type { Batch, ExecPorts, Operator } from '../operator.ts';
+import type { Evaluate } from '../../compile/row-env.ts';
 import { Yielder } from '../operator.ts';
 import { BatchMeter } from '../batch-meter.ts';
 

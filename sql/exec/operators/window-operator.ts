@@ -11,7 +11,8 @@ import type {
 } from '../../functions/windows/window-functions.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { EvaluationWait, evaluating } from '../evaluation-wait.ts';
-import type { Batch, Evaluate, ExecPorts, Operator } from '../operator.ts';
+import type { Batch, ExecPorts, Operator } from '../operator.ts';
+import type { Evaluate } from '../../compile/row-env.ts';
 import { Yielder } from '../operator.ts';
 import { Frame } from '../windows/frame.ts';
 import type { FrameShape } from '../windows/frame.ts';

@@ -23,7 +23,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import type { TableStatistics } from '../../catalog/statistics.ts';
-import type { SchemaRows } from '../../schema/schema-ports.ts';
+import type { SchemaRows } from './schema-rows.ts';
 import { SqlError, uniqueViolation } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';

@@ -1,6 +1,6 @@
 /** Turns row-at-a-time predicates into filters on a selection, for vectorized scans. */
 import type { Datum } from '../../types/datum.ts';
-import type { Predicate } from '../operator.ts';
+import type { Predicate } from '../../compile/row-env.ts';
 import type { Narrow, Selection } from './selection.ts';
 import type { ColumnCodes } from './vector.ts';
 import { CODES_MAX } from './vector.ts';

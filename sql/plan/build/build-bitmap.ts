@@ -3,7 +3,7 @@
  * sql/optimize/bitmap-path.ts.
  */
 import type { ScanRel } from '../../algebra/rel.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { piecesReaderOf } from '../../exec/indexes/entry-readers.ts';
 import { BitmapAnd } from '../../exec/operators/bitmap-scan.ts';

@@ -13,7 +13,7 @@ import { columnsIn, hasSideEffects, isLeakproof, someScalar } from '../../algebr
 import { and } from '../../binder/expressions/predicates.ts';
 import type { Member } from '../../catalog/inheritance-tree.ts';
 import { isPartitioned } from '../../catalog/inheritance-tree.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';

@@ -10,7 +10,7 @@ import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import type { KvRow } from '../../../src/base/kv/kv-client.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { columnMark } from '../../exec/indexes/inverted-keys.ts';

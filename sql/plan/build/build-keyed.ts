@@ -8,7 +8,7 @@ import type { Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { canRepeat, columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';

@@ -25,8 +25,9 @@ import { codecsOf, decodeInParentLayout } from '../../exec/tables/partition-rout
 import { isParent, tablesOf } from '../../catalog/inheritance-tree.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { split } from '../../optimize/push-filters.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
-import { lockOptionsOf, txnOf } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import { lockOptionsOf, txnOf } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import type { RowEnv } from '../../compile/row-env.ts';

@@ -11,7 +11,7 @@ import { RecursionOperator } from '../../exec/operators/recursion-operator.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import type { RowStore } from '../../exec/spill/row-store.ts';
 import { closeCachedRows } from './build-shared.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 
 interface Builder {

@@ -1,6 +1,6 @@
 /** Builds a table scan: chooses the best access path and compiles the remaining conditions. */
 import { must } from '../../../src/base/assert.ts';
-import type { Execution, HistoricalSource } from '../statement-planner.ts';
+import type { Execution, HistoricalSource } from '../execution.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
@@ -38,8 +38,9 @@ import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
 import { chooseAccess, isBounded, isSingle, wholeTable } from '../../optimize/access-path.ts';
 import type { Access, CompiledAccess } from '../scans/compile-access.ts';
 import { compileAccess } from '../scans/compile-access.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
-import { lockOptionsOf, txnOf } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import { lockOptionsOf, txnOf } from '../frame.ts';
 import { planDistributedScan } from '../fragments/distribute-scan.ts';
 import type { Reduction } from '../fragments/fragment.ts';
 import type { PlanNode } from '../plan-node.ts';

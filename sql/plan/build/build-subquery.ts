@@ -19,7 +19,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileColumn, compileScalar } from '../../compile/compile-scalar.ts';
 import { keyType, matchKeyFor } from './equi-keys.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { OuterColumns, RowEnv } from '../../compile/row-env.ts';
@@ -133,6 +133,8 @@ function subqueryColumns(scalar: SubqueryScalar): ReadonlySet<ColumnId> {
   return columns;
 }
 
+type CompiledSubquery = (row: Row, frame: Frame) => Datum;
+
 /** Marks a key for which a scalar subquery has more than one row. */
 const SEVERAL = Symbol('several rows');
 
@@ -140,7 +142,7 @@ export function compileSubquery(
   scalar: SubqueryScalar,
   plans: SubqueryPlans,
   env: CompileEnv,
-): Compiled {
+): CompiledSubquery {
   switch (scalar.mode) {
     case 'exists':
       return resultsOf(plans, env, runExists, () => () => true);
@@ -291,7 +293,11 @@ function keepExtreme(rows: Row[], next: Row, holds: (a: Datum, b: Datum) => bool
   else if (value !== null && holds(rows[at]?.[0] ?? null, value)) rows[at] = next;
 }
 
-function compileAny(scalar: SubqueryScalar, plans: SubqueryPlans, env: CompileEnv): Compiled {
+function compileAny(
+  scalar: SubqueryScalar,
+  plans: SubqueryPlans,
+  env: CompileEnv,
+): CompiledSubquery {
   const { subplan } = plans;
   const { comparisons } = scalar;
   const lefts = comparisons.map((comparison) => compileScalar(comparison.left, env));

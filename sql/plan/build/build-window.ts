@@ -17,7 +17,8 @@ import type { Lookahead, WindowCall } from '../../exec/operators/window-operator
 import type { FrameBound, FrameShape } from '../../exec/windows/frame.ts';
 import type { RequestedOrder } from '../../optimize/access-path.ts';
 import { orderBelow } from '../../optimize/order-preservation.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';

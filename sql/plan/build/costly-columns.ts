@@ -1,10 +1,10 @@
 /** Aggregations and sorts cannot wait in the middle of a row, so calls that may be offloaded are computed before them. */
 import type { ProjectItem } from '../../algebra/rel.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
-import type { Frame } from '../../compile/frame.ts';
-import type { RowEnv } from '../../compile/row-env.ts';
+import type { Frame } from '../frame.ts';
+import type { RowEnv, Evaluate } from '../../compile/row-env.ts';
 import { evaluateIn } from '../../compile/row-env.ts';
-import type { Evaluate, Operator } from '../../exec/operator.ts';
+import type { Operator } from '../../exec/operator.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';
 
 /** Appends the values of `made` to rows that have `columns`. */

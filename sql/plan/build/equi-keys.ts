@@ -9,7 +9,8 @@ import { isEquality } from '../../optimize/conditions.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { FLOAT8, INT8, isIntegerType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { isSameShape } from '../../types/mixed-records.ts';
 
 /**

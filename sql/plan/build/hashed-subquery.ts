@@ -9,7 +9,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import { ABSENT, NumberedKeys } from '../../exec/numbered-keys.ts';

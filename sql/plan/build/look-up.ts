@@ -3,10 +3,10 @@
  * is opened once per left row. No lookup is made for a left row whose own columns rule out a match.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { MemoryPorts } from '../../exec/memory-budget.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
-import type { Predicate } from '../../exec/operator.ts';
+import type { Predicate } from '../../compile/row-env.ts';
 import type { LookUp } from '../../exec/operators/loop-joins.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';

@@ -4,7 +4,7 @@
  */
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait, someScalar } from '../../algebra/walk.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -3,12 +3,12 @@
  * keys or spans that the conditions select in that index. Constants prune at plan time. Parameters and outer columns
  * prune at run time.
  */
+import type { ScalarFrame } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { indexOfKey, partitionMapOf } from '../../catalog/partition-map.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
-import type { Frame } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { frameOf } from '../../compile/row-expressions.ts';
 import { isBounded, pathByIndex } from '../../optimize/access-path.ts';
@@ -21,7 +21,7 @@ export interface Pruning {
    * Selects the candidates that one execution reads. Undefined if all candidates are always read. May throw
    * `EvaluationWait`.
    */
-  readonly choose: ((frame: Frame) => readonly number[]) | undefined;
+  readonly choose: ((frame: ScalarFrame) => readonly number[]) | undefined;
 }
 
 /** Prunes the partitions of the partitioned table that `scan` reads. `env` must have no columns. */
@@ -33,7 +33,7 @@ export function pruning(scan: ScanRel, conjuncts: readonly Scalar[], env: RowEnv
   if (path === undefined || !isBounded(path)) return { candidates: all, choose: undefined };
   const map = partitionMapOf(table);
   const access = compileAccess(table, path, env);
-  const choose = (frame: Frame): readonly number[] => {
+  const choose = (frame: ScalarFrame): readonly number[] => {
     const asked = access(frame);
     const found =
       asked.kind === 'points'

@@ -1,11 +1,11 @@
 /** Compiles ORDER BY keys into functions that extract and compare sort values. */
+import type { ScalarFrame } from '../../compile/frame.ts';
 import { lazy } from '../../../src/base/lazy.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { isVolatile, mayWait } from '../../algebra/walk.ts';
 import type { SelectionOrder } from '../../exec/vectors/first-rows.ts';
 import type { SortKey } from '../../exec/key-order.ts';
 import { sortOrderFor } from '../../types/compare.ts';
-import type { Frame } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { evaluateIn } from '../../compile/row-env.ts';
 import { compileSelectionOrder } from '../scans/selection-order.ts';
@@ -13,7 +13,7 @@ import { compileSelectionOrder } from '../scans/selection-order.ts';
 export function compileSortKeys(
   keys: readonly SortKeyRel[],
   env: RowEnv,
-): ((frame: Frame) => SortKey)[] {
+): ((frame: ScalarFrame) => SortKey)[] {
   return keys.map((key) => {
     const compiled = env.compile(key.expr);
     const { keyOf, compare } = sortOrderFor(key.expr.type);

@@ -29,8 +29,8 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowWriter, TableWriter } from '../../exec/tables/table-writer.ts';
 import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
 import { deleteRows, insertRows, updateRows } from './change-rows.ts';
-import type { Frame } from '../../compile/frame.ts';
-import type { TableCheck, WriterIn, WriterOf } from './change-writing.ts';
+import type { Frame } from '../frame.ts';
+import type { TableCheck, WriterIn, WriterOf, RowRules } from './change-writing.ts';
 import {
   compileSet,
   locatedSource,
@@ -48,7 +48,6 @@ import { planRowInsert } from '../points/point-insert.ts';
 import type { PlannedWrite } from '../statement-planner.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
-import type { RowRules } from './change-writing.ts';
 import { rowShapesOf } from './row-shapes.ts';
 import {
   bufferedInsert,

@@ -5,8 +5,8 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Change } from '../../algebra/change.ts';
 import type { Member } from '../../catalog/inheritance-tree.ts';
-import type { Frame } from '../../compile/frame.ts';
-import { txnOf } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import { txnOf } from '../frame.ts';
 import type { RowShapes } from '../../exec/constraints/constraint-details.ts';
 import { InheritanceWriter } from '../../exec/tables/inheritance-writer.ts';
 import { checksKeys, checksNewRows } from '../../exec/constraints/referential-work.ts';

@@ -5,8 +5,9 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
-import { txnOf } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import { txnOf } from '../frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';

@@ -4,7 +4,8 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { PolicyCheck } from '../../algebra/change.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { SqlError, viewViolation } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -6,7 +6,7 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { Batch, Operator, Visit } from '../../exec/operator.ts';
 import type { Narrow } from '../../exec/vectors/selection.ts';
 import type { Row } from '../../types/datum.ts';

@@ -5,12 +5,12 @@
  *
  * A cutoff passes only through nodes that turn each input row into at most one output row, without side effects.
  */
+import type { Cutoff, Frame } from '../frame.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { attempt } from '../../../src/base/kv/read-filter.ts';
 import type { ProjectItem, SortKeyRel } from '../../algebra/rel.ts';
 import { isVolatile, mayWait } from '../../algebra/walk.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
-import type { Frame } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import type { Batch, Operator } from '../../exec/operator.ts';
 import type { Row } from '../../types/datum.ts';
@@ -22,13 +22,6 @@ export interface CutoffRequest {
   readonly sort: { isUsed: boolean };
   /** Some leading sort keys, as expressions over the rows of the node that is being planned. */
   readonly keys: readonly SortKeyRel[];
-}
-
-/** The cutoff of one execution of a sort. */
-export interface Cutoff {
-  readonly sort: CutoffRequest['sort'];
-  /** The values of the sort keys. They are set at most once. */
-  last: Row | undefined;
 }
 
 export function requestCutoff(keys: readonly SortKeyRel[]): CutoffRequest | undefined {

@@ -22,7 +22,8 @@ import {
 } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame, Cutoff } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { codecOf, keyColumnsOf } from '../../exec/tables/table-codec.ts';
@@ -32,7 +33,7 @@ import { keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { TEXT } from '../../types/sql-type.ts';
-import type { Cutoff, CutoffRequest } from './cutoff.ts';
+import type { CutoffRequest } from './cutoff.ts';
 import type { FilterShape } from './filter-codec.ts';
 import { encodeFilter, shapeText } from './filter-codec.ts';
 

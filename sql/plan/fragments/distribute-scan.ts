@@ -7,7 +7,7 @@ import type { Span } from '../../../src/base/span.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { looksUpObjectNames, isVolatile, mayWait, someScalar } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Operator } from '../../exec/operator.ts';

@@ -7,7 +7,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { AggregateCallRel, SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { rewriteScalar, someScalar } from '../../algebra/walk.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -1,7 +1,7 @@
 /** Builds the operators that execute a plan fragment. The gateway and the remote nodes use the same code. */
 import type { Span } from '../../../src/base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { RowEnv, evaluateIn } from '../../compile/row-env.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Operator } from '../../exec/operator.ts';

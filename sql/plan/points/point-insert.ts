@@ -12,8 +12,9 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import { mayWait, someScalar, waitsItself } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../../catalog/exclusion.ts';
-import type { Frame } from '../../compile/frame.ts';
-import { NO_ROW, pointFrame, txnOf } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import { pointFrame, txnOf } from '../frame.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { cachedLinksFrom } from '../../exec/constraints/referential-links.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
@@ -23,7 +24,8 @@ import type { WriterOf } from '../changes/change-writing.ts';
 import { referentialWork } from '../changes/change-writing.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import { commandTagOf, returningOf, valuesOf } from './point-plan.ts';
-import type { Execution, NewRow, PlannedInsert } from '../statement-planner.ts';
+import type { Execution } from '../execution.ts';
+import type { NewRow, PlannedInsert } from '../statement-planner.ts';
 
 /** Returns undefined if the statement needs the operators. The caller has ruled out ON CONFLICT, triggers and partitions. */
 export function planRowInsert(

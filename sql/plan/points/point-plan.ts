@@ -31,8 +31,10 @@ import type {
   UpdateWork,
 } from '../changes/change-rows.ts';
 import { assigned, replaced } from '../changes/change-rows.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
-import { NO_ROW, lockOptionsOf, pointFrame, txnOf } from '../../compile/frame.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import { lockOptionsOf, pointFrame, txnOf } from '../frame.ts';
 import { evaluatedOrOffloaded, evaluating } from '../../exec/evaluation-wait.ts';
 import type { PointTriggers } from './point-triggers.ts';
 import type { PlannedProgram } from '../statement-planner.ts';

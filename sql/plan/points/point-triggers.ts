@@ -4,7 +4,7 @@ import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { fireInOrder } from '../../exec/triggers/row-triggers.ts';
 import type { TableChange } from '../../exec/triggers/statement-triggers.ts';

@@ -2,9 +2,10 @@
  * Compiles an access path to a function that returns the keys or spans to read. The function evaluates the search keys
  * and encodes them in the index's key format.
  */
+import type { ScalarFrame, Compiled } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import { ROW_END } from '../../../src/base/kv/keyspace.ts';
+import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { IndexBound, TableCodec } from '../../exec/tables/table-codec.ts';
@@ -14,12 +15,10 @@ import type { KeyColumn } from '../../rowcodec/row-key.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { elementOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import { isSingle } from '../../optimize/access-path.ts';
 import type { AccessPath, Bound, KeyPart } from '../../optimize/access-path.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar, chargeRetainedScalars } from '../../compile/compile-scalar.ts';
-import type { Compiled, Frame } from '../../compile/frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { runToCompletion, inParts } from '../../../src/base/work.ts';
@@ -36,12 +35,12 @@ export type Access =
 
 /** Computes the keys or spans for one execution. May throw `EvaluationWait`. */
 export interface CompiledAccess {
-  (frame: Frame): Access;
+  (frame: ScalarFrame): Access;
   /**
    * A variant for callers that can yield, which encodes long key lists in steps. Absent for a point read by a single
    * value of one column.
    */
-  readonly yielding?: (frame: Frame) => Access | PendingAccess;
+  readonly yielding?: (frame: ScalarFrame) => Access | PendingAccess;
 }
 
 /** Maximum number of keys that are encoded, sorted or turned into spans without yielding. */
@@ -90,12 +89,12 @@ export function compileAccess(
       ? elementPieces(column, must(part.values[0]), env)
       : piecesOf(column, part.values, env);
   });
-  const atOnceOf = (lists: readonly PieceList[], frame: Frame): Access => {
+  const atOnceOf = (lists: readonly PieceList[], frame: ScalarFrame): Access => {
     const texts = combinations(lists);
     return texts.length === 0 ? NOTHING : toAccess(texts, frame);
   };
-  const listsOf = (frame: Frame): PieceList[] => parts.map((part) => part(frame));
-  const yielding = (frame: Frame): Access | PendingAccess => {
+  const listsOf = (frame: ScalarFrame): PieceList[] => parts.map((part) => part(frame));
+  const yielding = (frame: ScalarFrame): Access | PendingAccess => {
     const lists = listsOf(frame);
     const count = lists.reduce((product, { length }) => product * Math.max(1, length), 1);
     if (count <= KEYS_AT_ONCE) return atOnceOf(lists, frame);
@@ -103,7 +102,7 @@ export function compileAccess(
       accessInParts(lists, (texts) => toAccess(texts, frame), yielder);
     return { kind: 'pending', finish };
   };
-  return Object.assign((frame: Frame) => atOnceOf(listsOf(frame), frame), { yielding });
+  return Object.assign((frame: ScalarFrame) => atOnceOf(listsOf(frame), frame), { yielding });
 }
 
 function* accessInParts(
@@ -127,7 +126,7 @@ function* accessInParts(
  * Encodes one column of a key. Returns undefined if no row can match, as for NULL or a number outside the column's
  * range.
  */
-type Piece = (frame: Frame) => string | undefined;
+type Piece = (frame: ScalarFrame) => string | undefined;
 
 /** The search values for one column. They are already evaluated, so `pieceAt`, which encodes one, never waits. */
 interface PieceList {
@@ -135,7 +134,7 @@ interface PieceList {
   pieceAt(index: number): string | undefined;
 }
 
-type Pieces = (frame: Frame) => PieceList;
+type Pieces = (frame: ScalarFrame) => PieceList;
 
 function piecesOf(
   column: KeyColumn,
@@ -256,13 +255,13 @@ interface IndexFacts {
   readonly columns: readonly KeyColumn[];
 }
 
-type EndOf = (frame: Frame) => IndexBound | 'none' | undefined;
+type EndOf = (frame: ScalarFrame) => IndexBound | 'none' | undefined;
 
 function spansOf(
   path: AccessPath,
   facts: IndexFacts,
   env: CompileEnv,
-): (texts: readonly string[], frame: Frame) => Access {
+): (texts: readonly string[], frame: ScalarFrame) => Access {
   const { prefix, columns } = facts;
   const next = columns[path.equal.length];
   if (next === undefined) {

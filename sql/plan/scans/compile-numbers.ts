@@ -7,6 +7,7 @@
  * its result. If the result might be inexact or overflow its type, vectorized evaluation gives up and the rows are
  * evaluated one at a time.
  */
+import type { ScalarFrame } from '../../compile/frame.ts';
 import type { BinaryScalar, ChainScalar, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait } from '../../algebra/walk.ts';
 import type { NumberForm } from '../../functions/math/exact-floats.ts';
@@ -19,7 +20,6 @@ import type { BinaryOperator } from '../../functions/function-types.ts';
 import type { Cast } from '../../types/casts.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
-import type { Frame } from '../../compile/frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 
@@ -27,13 +27,13 @@ import type { RowEnv } from '../../compile/row-env.ts';
  * Evaluates an expression for a selection, or returns undefined if these rows cannot be vectorized. The result is valid
  * only until the next vectorized evaluation.
  */
-export type CompiledNumbers = (selection: Selection, frame: Frame) => Numbers | undefined;
+export type CompiledNumbers = (selection: Selection, frame: ScalarFrame) => Numbers | undefined;
 
 /**
  * Removes the rows for which the comparison is not true. Returns false, and leaves the selection unchanged, if these
  * rows cannot be vectorized.
  */
-export type CompiledComparison = (selection: Selection, frame: Frame) => boolean;
+export type CompiledComparison = (selection: Selection, frame: ScalarFrame) => boolean;
 
 interface Register extends Numbers {
   scale: number;
@@ -44,7 +44,7 @@ interface Register extends Numbers {
 }
 
 /** Computes its values into the register at `depth`. Returns false if these rows cannot be vectorized. */
-type Compute = (selection: Selection, frame: Frame, depth: number) => boolean;
+type Compute = (selection: Selection, frame: ScalarFrame, depth: number) => boolean;
 
 /**
  * Scratch registers, indexed by depth in the expression. All expressions share them, which is safe because evaluation

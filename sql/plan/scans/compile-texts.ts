@@ -14,7 +14,7 @@ import { compareTextAt, hashBytes, isPlainText, textAt } from '../../exec/vector
 import { matchesLike } from '../../functions/text/like.ts';
 import { bufferMatcherOf } from '../../functions/text/like-bytes.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { Frame } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
 import { COMPARISONS, EQUAL, GREATER, LESS } from './compile-numbers.ts';
 
 /**

@@ -3,9 +3,9 @@
  * Numbers and strings in code point order are compared in their vectors. Any other key is evaluated from the columns
  * that it needs, and its value is kept for each row unless it is NULL.
  */
+import type { ScalarFrame } from '../../compile/frame.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { columnsIn } from '../../algebra/walk.ts';
-import type { Frame } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import type { SortKey } from '../../exec/key-order.ts';
 import type { RowOrder, SelectionOrder } from '../../exec/vectors/first-rows.ts';
@@ -26,7 +26,7 @@ type Key = Omit<SortKey, 'selectionOrder'>;
 export function compileSelectionOrder(
   { expr }: SortKeyRel,
   env: RowEnv,
-): (key: Key, frame: Frame) => SelectionOrder {
+): (key: Key, frame: ScalarFrame) => SelectionOrder {
   const slots = [...columnsIn(expr)].flatMap((id) => env.slotOf(id) ?? []);
   const [numbersOf, form] = [compileNumbers(expr, env), formOf(expr.type)];
   const isCollated = expr.type.collation?.isOrder === true;

@@ -13,7 +13,8 @@ import { rowBytes } from '../../types/datum-size.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { areIdentical, identityKey } from '../../types/identity.ts';
-import type { Notice, ResultColumn } from '../session-api.ts';
+import type { Notice } from '../../errors/notice.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
 
 /** Values beyond this size are replaced by their digest. */
 const UNHASHED_BYTES_MAX = 256 << 10;

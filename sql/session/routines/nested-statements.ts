@@ -19,7 +19,8 @@ import { executionOf } from '../run/execution.ts';
 import { checkReadOnly, openPlan } from '../run/open-plan.ts';
 import type { RowStream } from '../run/portal.ts';
 import { restarting } from '../run/statement-restart.ts';
-import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
+import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
 import type { Opening } from '../run/open-plan.ts';
@@ -44,7 +45,7 @@ interface RunOptions extends Pick<Caller, 'evalContext' | 'isVolatile' | 'reads'
 
 export function* runPlanned(
   ctx: SessionContext,
-  statement: NestedStatement,
+  statement: NestedStatement<Plan>,
   caller: Caller,
 ): Steps<NestedRows> {
   const plan = yield* statement.plan(false);
@@ -69,7 +70,7 @@ export function* runPlanned(
 function* attempt(
   ctx: SessionContext,
   known: Plan | undefined,
-  statement: NestedStatement,
+  statement: NestedStatement<Plan>,
   how: RunOptions,
 ): Steps<NestedRows> {
   const plan = known ?? (yield* statement.plan(true));
@@ -98,7 +99,7 @@ function notVolatile(command: string): SqlError {
 function* onOneRow(
   ctx: SessionContext,
   { pointRead, rowWrite, columns }: Plan,
-  { parameters }: NestedStatement,
+  { parameters }: NestedStatement<Plan>,
   { evalContext, reads }: RunOptions,
 ): Steps<NestedRows | undefined> {
   if (pointRead !== undefined && reads === undefined) {
@@ -119,7 +120,7 @@ function* onOneRow(
 function* byOperators(
   ctx: SessionContext,
   plan: Plan,
-  { parameters, isInterleaved: isSuspending, parsed }: NestedStatement,
+  { parameters, isInterleaved: isSuspending, parsed }: NestedStatement<Plan>,
   { reads, isOneOfMany, hold }: RunOptions,
 ): Steps<NestedRows> {
   const opening = {
@@ -229,7 +230,7 @@ const READ_ONLY_UTILITIES: ReadonlySet<Statement['kind']> = new Set([
 export function* runUtility(
   ctx: SessionContext,
   runner: StatementRunner,
-  statement: NestedStatement,
+  statement: NestedStatement<Plan>,
   { isVolatile, inserts }: Caller,
 ): Steps<NestedRows> {
   yield* inserts.write();

@@ -26,14 +26,16 @@ import type {
   CachedBinding,
   NestedRows,
   NestedStatement,
+  RoutineHost,
+  StatementText,
+  Subtransaction,
 } from '../../routines/host.ts';
-import type { RoutineHost, StatementText, Subtransaction } from '../../routines/host.ts';
 import { activationOf } from '../../routines/programs.ts';
 import { listArray } from '../../types/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { plannedOf } from '../run/planned-runner.ts';
 import { canRestart } from '../run/statement-restart.ts';
-import type { Notice } from '../session-api.ts';
+import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { SessionConfig, SettingsContext } from '../settings/settings.ts';
@@ -390,7 +392,7 @@ export class RoutineRunner implements RoutineHost {
     return parsedText(this.#ctx, text);
   }
 
-  *execute(statement: NestedStatement): Steps<NestedRows> {
+  *execute(statement: NestedStatement<Plan>): Steps<NestedRows> {
     const { isVolatile = true, reads } = this.#running.at(-1) ?? {};
     const seesWrites = reads === undefined || statement.parsed.statement.kind !== 'query';
     if (seesWrites && this.#hasBufferedRows) yield* this.#flushBufferedRows();

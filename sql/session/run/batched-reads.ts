@@ -12,7 +12,7 @@ import type {
   LatestScan,
   TableFence,
 } from '../../../src/base/kv/kv-client.ts';
-import type { Execution } from '../../plan/statement-planner.ts';
+import type { Execution } from '../../plan/execution.ts';
 
 class NotBatchable extends QuorateError<'not_together'> {
   override readonly name = 'NotBatchable';

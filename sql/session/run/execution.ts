@@ -6,7 +6,7 @@ import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';
 import { openSystemRows } from '../system-rows.ts';
-import type { Execution, HistoricalSource } from '../../plan/statement-planner.ts';
+import type { Execution, HistoricalSource } from '../../plan/execution.ts';
 
 /** How long DDL waits for other schema changes when `lock_timeout` is not set. */
 const DDL_LOCK_TIMEOUT_MS = 10000;

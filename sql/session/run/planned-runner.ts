@@ -16,7 +16,7 @@ import { liftLiterals } from '../../parser/literals.ts';
 import type { LiftedStatement } from '../../parser/literals.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { sameType } from '../../types/sql-type.ts';
+import { sameType, containsObjectNames } from '../../types/sql-type.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import { isReady, planKey } from './plan-cache.ts';
@@ -26,7 +26,8 @@ import type { Portal } from './portal.ts';
 import { RowStream } from './portal.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
-import type { PreparedDescription, ResultColumn } from '../session-api.ts';
+import type { PreparedDescription } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { privilegesKey } from '../settings/settings.ts';
@@ -43,7 +44,6 @@ import type { Variables } from '../../binder/variables.ts';
 import { withNames } from './binding.ts';
 import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
-import { containsObjectNames } from '../../types/sql-type.ts';
 
 export interface Source {
   readonly text: string;

@@ -14,13 +14,8 @@ import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';
-import type {
-  Execution,
-  NewRow,
-  Plan,
-  PlannedInsert,
-  PlannedProgram,
-} from '../../plan/statement-planner.ts';
+import type { Execution } from '../../plan/execution.ts';
+import type { NewRow, Plan, PlannedInsert, PlannedProgram } from '../../plan/statement-planner.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { programTriggers } from './program-triggers.ts';

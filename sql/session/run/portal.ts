@@ -9,7 +9,8 @@ import { wait } from '../../../src/base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
-import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
+import type { ResultSink } from '../session-api.ts';
 import type { CursorKey, Plan, Running } from '../../plan/statement-planner.ts';
 
 /** The text and options of a DECLARE statement. */

@@ -19,13 +19,8 @@ import type { KvTxn, RowProgram, TableFence } from '../../../src/base/kv/kv-clie
 import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type {
-  Execution,
-  Plan,
-  NewRow,
-  PlannedProgram,
-  PlannedWrite,
-} from '../../plan/statement-planner.ts';
+import type { Execution } from '../../plan/execution.ts';
+import type { Plan, NewRow, PlannedProgram, PlannedWrite } from '../../plan/statement-planner.ts';
 import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
 import { programContext } from '../no-session.ts';
 import type { ProgramClock } from '../no-session.ts';

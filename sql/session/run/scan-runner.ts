@@ -7,7 +7,7 @@ import { ByteWriter } from '../../../src/base/bytes.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { KvCursor, ScanRunner } from '../../../src/base/kv/kv-client.ts';
-import { rootFrame } from '../../compile/frame.ts';
+import { rootFrame } from '../../plan/frame.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';

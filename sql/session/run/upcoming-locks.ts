@@ -13,7 +13,8 @@ import type {
   UpcomingLock,
 } from '../../../src/base/kv/kv-client.ts';
 import { ProgramTxn, notInProgram, suspendForever } from '../../../src/base/kv/program-txn.ts';
-import type { Execution, Plan } from '../../plan/statement-planner.ts';
+import type { Execution } from '../../plan/execution.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
 import { gatewayProgramContext } from '../no-session.ts';
 import type { UpcomingStatement } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';

@@ -10,7 +10,7 @@ import { UTF8, textEncoding } from '../../types/encoding.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { READ_ALL_SETTINGS } from '../../catalog/roles/roles-descriptor.ts';
-import type { DistributionMode } from '../../plan/statement-planner.ts';
+import type { DistributionMode } from '../../plan/execution.ts';
 import { ALL_SETTINGS, REPORTED_SETTINGS, settingDefinition } from './setting-definitions.ts';
 import { durationMs, sizeBytes } from './setting-kinds.ts';
 import type { ClientTimeouts } from '../session-api.ts';

@@ -7,7 +7,8 @@ import { wait } from '../../../src/base/steps.ts';
 import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
 import { clusterReplicaCountOf } from '../../schema/storage-parameters.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
-import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
+import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 
 export const NODE_COLUMNS: readonly ResultColumn[] = [

@@ -13,7 +13,7 @@ import { CursorRows } from '../run/cursor-rows.ts';
 import { microsOf } from '../session-env.ts';
 import type { Opened, PlannedRunner } from '../run/planned-runner.ts';
 import { Portal } from '../run/portal.ts';
-import type { ResultColumn } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { Job, RunMode } from './statement-runner.ts';
 import { requireTransactionBlock } from './transaction-statements.ts';

@@ -18,7 +18,7 @@ import { explainOptions } from '../run/explain-options.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
 import { plannedOf, sourceOf } from '../run/planned-runner.ts';
 import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
-import type { ResultColumn } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../session-context.ts';
 import { textColumn } from './setting-statements.ts';
 import type { Runner } from './sql-prepared.ts';

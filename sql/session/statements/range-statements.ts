@@ -17,14 +17,14 @@ import {
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { columnById, indexSpan, keyColumnsOf } from '../../exec/tables/table-codec.ts';
-import { codecOf } from '../../exec/tables/table-codec.ts';
+import { columnById, indexSpan, keyColumnsOf, codecOf } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
-import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
+import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 

@@ -37,7 +37,7 @@ import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Datum } from '../../types/datum.ts';
 import { completeIndex } from './index-completion.ts';
 import { splitTable } from './range-statements.ts';
-import type { Notice } from '../session-api.ts';
+import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { requireOwner } from './privilege-checks.ts';

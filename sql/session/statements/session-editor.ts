@@ -6,7 +6,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { TableRewrite } from '../../exec/tables/table-rewrite.ts';
 import { parseTimestamptz } from '../../types/temporal-parse.ts';
 import { execPorts, schemaLockOptions } from '../run/execution.ts';
-import type { Notice } from '../session-api.ts';
+import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { settingOf } from './setting-statements.ts';

@@ -11,7 +11,8 @@ import type {
   ShowVariable,
 } from '../../parser/ast/ast-statement.ts';
 import { TEXT } from '../../types/sql-type.ts';
-import type { ResultColumn, ResultSink } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
+import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { settingDefinition } from '../settings/setting-definitions.ts';
 import { isUserSetting } from '../session-user.ts';

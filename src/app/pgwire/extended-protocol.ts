@@ -8,10 +8,10 @@ import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type {
   PreparedDescription,
-  ResultColumn,
   Session,
   UpcomingStatement,
 } from '../../../sql/session/session-api.ts';
+import type { ResultColumn } from '../../../sql/types/result-column.ts';
 import { decodeBinary } from '../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';

@@ -14,9 +14,9 @@ import type {
   BoundStatement,
   PipelineKind,
   PreparedDescription,
-  ResultColumn,
   Session,
 } from '../../../sql/session/session-api.ts';
+import type { ResultColumn } from '../../../sql/types/result-column.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import type { FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';

@@ -8,12 +8,9 @@ import type { Work } from '../../base/work.ts';
 import type { Logger } from '../../base/env/env.ts';
 import type { StreamSocket } from '../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type {
-  Notice,
-  ResultColumn,
-  ResultSink,
-  Session,
-} from '../../../sql/session/session-api.ts';
+import type { Notice } from '../../../sql/errors/notice.ts';
+import type { ResultColumn } from '../../../sql/types/result-column.ts';
+import type { ResultSink, Session } from '../../../sql/session/session-api.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';

@@ -1,5 +1,7 @@
 /** A `ResultSink` that collects results in memory as text, for tests and the simulator. */
-import type { Notice, ResultColumn, ResultSink } from '../../../sql/session/session-api.ts';
+import type { Notice } from '../../../sql/errors/notice.ts';
+import type { ResultColumn } from '../../../sql/types/result-column.ts';
+import type { ResultSink } from '../../../sql/session/session-api.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { FormatContext } from '../../../sql/types/format-context.ts';
 import { encodeText } from '../../../sql/types/text-format.ts';

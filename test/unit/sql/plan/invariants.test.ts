@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest';
 import type { Scalar } from '../../../../sql/algebra/scalar.ts';
 import { compileScalar } from '../../../../sql/compile/compile-scalar.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
-import type { Frame } from '../../../../sql/compile/frame.ts';
-import { pointFrame, rootFrame } from '../../../../sql/compile/frame.ts';
+import type { Frame } from '../../../../sql/plan/frame.ts';
+import { pointFrame, rootFrame } from '../../../../sql/plan/frame.ts';
 import { OuterColumns, RowEnv } from '../../../../sql/compile/row-env.ts';
 import { resolveBinary } from '../../../../sql/functions/operators/operators.ts';
-import type { Execution } from '../../../../sql/plan/statement-planner.ts';
+import type { Execution } from '../../../../sql/plan/execution.ts';
 import { mustFindCast } from '../../../../sql/types/casts.ts';
 import { BOOL, DATE, TEXT } from '../../../../sql/types/sql-type.ts';
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { run } from '../../../../src/base/steps.ts';
 import type { Steps } from '../../../../src/base/steps.ts';
-import type { Frame } from '../../../../sql/compile/frame.ts';
+import type { Frame } from '../../../../sql/plan/frame.ts';
 import type { Batch, Operator } from '../../../../sql/exec/operator.ts';
 import { explained } from '../../../../sql/plan/explain/explained.ts';
 import { measured } from '../../../../sql/plan/explain/measured-node.ts';

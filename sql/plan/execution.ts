@@ -1,0 +1,70 @@
+/** The environment of one execution of a plan: its transaction, parameters and limits. */
+import type { KvClient, KvReads, KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
+import type { RowKeySet } from '../exec/spill/row-key-set.ts';
+import type { StatementMemory } from '../exec/node-memory.ts';
+import type { RowSource } from '../exec/operators/scan-operators.ts';
+import type { ExecPorts } from '../exec/operator.ts';
+import type { ReferentialWork, RelatedTables } from '../exec/constraints/referential-work.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import type { RowTriggerHost } from '../exec/triggers/trigger-host.ts';
+import type { RowWriter } from '../exec/tables/table-writer.ts';
+
+export interface HistoricalSource {
+  readonly reads: KvReads;
+  readonly openSystemRows: () => RowSource;
+}
+
+/**
+ * State shared by the changes of a statement that has several, as with data-modifying CTEs. Each change reads the
+ * tables as they were before the first one ran.
+ */
+export interface SharedChangeState {
+  /** Keys of the rows written so far. The statement does not change a row twice. */
+  readonly written: RowKeySet;
+  /** Foreign key work that is postponed until all changes are done. */
+  references: ReferentialWork | undefined;
+}
+
+export type DistributionMode = 'never' | 'where it pays' | 'always';
+
+export interface Execution extends ExecPorts {
+  readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'uniqueInt'>;
+  /** Undefined if the statement is to be answered by a single latest read (see `Plan.isLatestRead`). */
+  readonly txn: KvTxn | undefined;
+  /** The source of the statement's table reads. If absent, reads see the transaction's current state. */
+  reads?: KvReads | undefined;
+  /** Whether scans run at the leaders of their ranges (see fragments/distribute-scan.ts). The default is 'never'. */
+  readonly spreading?: DistributionMode;
+  together?: SharedChangeState | undefined;
+  /** `TriggerHost.writeCount` before the statement fired its first trigger. */
+  firstWriteCount?: number | undefined;
+  /** The source to read from for each `AS OF SYSTEM TIME` clause, by clause index. */
+  past?: readonly HistoricalSource[] | undefined;
+  /**
+   * The current state of the database, which policies read in a historical transaction. Absent in other transactions.
+   */
+  readonly present?: (() => HistoricalSource) | undefined;
+  /** The statement's memory account. The caller that opens the plan must end it. */
+  memory?: StatementMemory | undefined;
+  /** Opens the rows of the system tables as of this statement. */
+  readonly openSystemRows: () => RowSource;
+  readonly parameters: readonly Datum[];
+  readonly evalContext: EvalContext;
+  readonly lock: LockOptions;
+  /**
+   * True in an explicit transaction block, where more statements or client delays may come before the commit. False if
+   * `isOneOfMany` is set.
+   */
+  readonly isInBlock: boolean;
+  /**
+   * True for one of many INSERTs run by a routine or a bulk load. As in a multi-row INSERT, the inserted rows are not
+   * locked.
+   */
+  readonly isOneOfMany: boolean;
+  /** Buffers the inserted rows to write them later. Set only for a plan with `isBareInsert`. */
+  hold?: ((writer: RowWriter, rows: readonly Row[]) => void) | undefined;
+  readonly related: RelatedTables;
+  /** Set for a row program that fires triggers. */
+  rowTriggers?: RowTriggerHost | undefined;
+}

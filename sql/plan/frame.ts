@@ -1,0 +1,46 @@
+/** The frame (sql/compile/frame.ts) in which plan nodes run. */
+import type { KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
+import type { LockTarget } from '../algebra/rel.ts';
+import type { ScalarFrame } from '../compile/frame.ts';
+import { NO_MEMO, NO_ROW } from '../compile/frame.ts';
+import { internalError } from '../errors/sql-error.ts';
+import type { ChangeReader } from '../exec/operators/change-operator.ts';
+import type { Row } from '../types/datum.ts';
+import type { Execution } from './execution.ts';
+
+export interface Frame extends ScalarFrame {
+  readonly execution: Execution;
+  /** For a data-modifying CTE, the statement that reads its rows. */
+  readonly reader?: ChangeReader;
+  /** Set for the nodes below a sort with a limit. */
+  readonly cutoff?: Cutoff;
+}
+
+/** The cutoff of one execution of a sort (filters/cutoff.ts). */
+export interface Cutoff {
+  /** Identifies the sort. */
+  readonly sort: object;
+  /** The values of the sort keys. They are set at most once. */
+  last: Row | undefined;
+}
+
+export function txnOf({ execution }: Frame): KvTxn {
+  if (execution.txn === undefined) throw internalError('cannot modify rows without a transaction');
+  return execution.txn;
+}
+
+export function lockOptionsOf(target: LockTarget, { execution }: Frame): LockOptions {
+  const { strength, wait } = target;
+  return { strength, wait, timeoutMs: execution.lock.timeoutMs };
+}
+
+/** Returns the frame for a point plan, which has no subqueries and so needs no memo. */
+export function pointFrame(execution: Execution): Frame {
+  const { parameters, evalContext } = execution;
+  return { execution, parameters, ctx: evalContext, outer: NO_ROW, memo: NO_MEMO };
+}
+
+export function rootFrame(execution: Execution): Frame {
+  const { parameters, evalContext } = execution;
+  return { execution, parameters, ctx: evalContext, outer: NO_ROW, memo: new Map() };
+}

@@ -1,0 +1,80 @@
+/** The interface through which DDL statements use the binder. */
+import type { Expr, Query } from '../parser/ast/ast.ts';
+import type { Datum } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type {
+  ColumnDescriptor,
+  IndexExpression,
+  PolicyCondition,
+  TableDescriptor,
+  ViewColumn,
+  ViewUse,
+} from '../catalog/descriptors.ts';
+import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
+import type { CreateTrigger } from '../parser/ast/ast-routine.ts';
+import type { TableWithConfigurations } from '../catalog/search-objects.ts';
+
+/** Binds and checks the expressions of DDL statements, and converts them to the form that the catalog stores. */
+export interface SchemaExpressions {
+  /**
+   * Checks that a default expression can be assigned to the column, and returns its SQL text. `named` lists the
+   * user-defined types that the expression names.
+   */
+  defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly SqlType[]): string;
+  checkSql(expr: Expr, table: TableDescriptor): string;
+  generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
+  /** Binds an index expression. Fails with 42P17 if the expression is not immutable. */
+  indexExpression(expr: Expr, table: TableWithConfigurations): IndexExpression;
+  indexCondition(expr: Expr, table: TableDescriptor): string;
+  /**
+   * Returns the table's columns, checks and indexes with the embedded type `before` replaced by `after`. Stored
+   * expressions are rewritten so that they keep their meaning.
+   */
+  withType(
+    table: TableDescriptor,
+    before: SqlType,
+    after: SqlType,
+  ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'>;
+  /** Returns the names of the columns that the expression references. */
+  columnsOf(expr: Expr): readonly string[];
+  /**
+   * Evaluates a default expression once. Returns undefined if the expression is volatile or may have to wait, as
+   * `nextval()` does.
+   */
+  constantOf(sql: string, type: SqlType, named?: readonly SqlType[]): Datum | undefined;
+  /** Returns a function that evaluates a default expression for one row. The function may throw `EvaluationWait`. */
+  valueOf(sql: string, type: SqlType, named?: readonly SqlType[]): () => Datum;
+  /** Returns a function that throws if a value violates the constraints of a domain within `type`. */
+  valueCheck(type: SqlType): (value: Datum) => void;
+  /** Binds the query of a view. Throws `CatalogMiss` for a name that `names` has not loaded yet. */
+  view(query: Query, names: CatalogNames): BoundView;
+  /** Resolves the names in a SQL-standard routine body. May throw `CatalogMiss`. */
+  standardBody(routine: RoutineDescriptor, names: CatalogNames): ResolvedBody;
+  /** Binds the WHEN condition of a trigger. May throw `CatalogMiss`. */
+  triggerCondition(
+    expr: Expr,
+    table: TableDescriptor,
+    trigger: CreateTrigger,
+    names: CatalogNames,
+  ): PolicyCondition;
+  /** Binds the condition of a row security policy. May throw `CatalogMiss`. */
+  policyCondition(expr: Expr, table: TableDescriptor, names: CatalogNames): PolicyCondition;
+  /**
+   * Returns a function that computes a column's value in its new type, with the `USING` expression or else the
+   * assignment cast.
+   */
+  conversion(
+    table: TableDescriptor,
+    column: ColumnDescriptor,
+    type: SqlType,
+    using: Expr | undefined,
+  ): (row: readonly Datum[]) => Datum;
+}
+
+/** The query of a view, with all its names resolved. */
+export interface BoundView {
+  readonly columns: readonly ViewColumn[];
+  readonly query: Query;
+  readonly uses: readonly ViewUse[];
+}
