@@ -6,6 +6,9 @@ const only = (name, from, to) => ({
   to: { pathNot: to },
 });
 
+/** The basic types and helpers in `src/base`, without the ports and the key-value interface. */
+const BASICS = 'src/base/(?!env/|kv/)';
+
 /** The layers of `sql`, from the bottom up. A layer may import only types from the layers above it. */
 const SQL_LAYERS = [
   'errors',
@@ -60,24 +63,36 @@ module.exports = {
     {
       name: 'rules-are-broken-by-the-simulator-only',
       severity: 'error',
-      from: { pathNot: '^src/(base/mutant\\.ts|app/sim/mutants\\.ts)' },
-      to: { path: '^src/base/mutant-state' },
+      from: { pathNot: '^src/(base/sim-hooks/mutant\\.ts|app/sim/mutants\\.ts)' },
+      to: { path: '^src/base/sim-hooks/mutant-state' },
     },
     {
       name: 'probes-are-read-by-the-simulator-only',
       severity: 'error',
-      from: { pathNot: '^src/(base/probe\\.ts|app/sim/probes\\.ts)' },
-      to: { path: '^src/base/probe-state' },
+      from: { pathNot: '^src/(base/sim-hooks/probe\\.ts|app/sim/probes\\.ts)' },
+      to: { path: '^src/base/sim-hooks/probe-state' },
     },
-    only('base', '^src/base/[^/]+$', '^src/base/[^/]+$'),
-    only('ports', '^src/base/env/[^/]+$', '^src/base/([^/]+$|env/)'),
-    only('kv', '^src/base/kv/', '^src/base/([^/]+$|kv/)'),
+    {
+      name: 'entry-points-are-on-top',
+      severity: 'error',
+      from: { path: '^src/app/' },
+      to: { path: '^src/(bin|build|testing)/' },
+    },
+    {
+      name: 'only-commands-use-the-host',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/(app/host|bin)/' },
+      to: { path: '^src/app/host/' },
+    },
+    only('base', `^${BASICS}`, `^${BASICS}`),
+    only('ports', '^src/base/env/[^/]+$', `^(${BASICS}|src/base/env/)`),
+    only('kv', '^src/base/kv/', `^(${BASICS}|src/base/kv/)`),
     only(
       'env-node',
       '^src/base/env/node/',
-      '^(src/base/([^/]+$|env/)|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)',
+      `^(${BASICS}|src/base/env/|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)`,
     ),
-    only('raft', '^cluster/raft/', '^(src/base/[^/]+$|src/base/env/env\\.ts|cluster/raft/)'),
+    only('raft', '^cluster/raft/', `^(${BASICS}|src/base/env/env\\.ts|cluster/raft/)`),
     only('cluster', '^cluster/', '^(src/base/|storage/|cluster/|node_modules/(msgpackr|@types))'),
     {
       name: 'leaders-and-replicas-know-no-gateway',
@@ -94,7 +109,7 @@ module.exports = {
     only(
       'storage',
       '^storage/',
-      '^(src/base/([^/]+$|env/)|storage/|node_modules/(classic-level|@types)|zlib$)',
+      `^(${BASICS}|src/base/env/|storage/|node_modules/(classic-level|@types)|zlib$)`,
     ),
     {
       name: 'one-home-of-classic-level',
@@ -105,7 +120,7 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      '^(src/base/([^/]+$|kv/)|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)',
+      `^(${BASICS}|src/base/kv/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
     ),
     ...sqlLayers,
     {
@@ -123,12 +138,14 @@ module.exports = {
     only(
       'pgwire',
       '^src/app/pgwire/',
-      '^(src/base/([^/]+$|env/)|src/app/pgwire/|sql/(session|types|errors)/)',
+      `^(${BASICS}|src/base/env/|src/app/pgwire/|sql/(session|types|errors)/)`,
     ),
     {
       name: 'simulation-is-imported-by-its-commands-only',
       severity: 'error',
-      from: { pathNot: '^(src/(app/sim|testing)/|src/bin/sim\\.ts|bench/round-trips/|test/)' },
+      from: {
+        pathNot: '^(src/(app/sim|testing)/|src/bin/commands/sim\\.ts|bench/round-trips/|test/)',
+      },
       to: { path: '^src/app/sim/' },
     },
     only(

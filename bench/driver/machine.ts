@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { packageRoot, packageVersion } from '../../src/bin/package.ts';
+import { packageRoot, packageVersion } from '../../src/app/host/package.ts';
 import type { Build, Machine } from './result.ts';
 
 export function describeMachine(): Machine {

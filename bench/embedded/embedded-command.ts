@@ -6,7 +6,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import process from 'node:process';
 import { pathToFileURL } from 'node:url';
-import { packageRoot } from '../../src/bin/package.ts';
+import { packageRoot } from '../../src/app/host/package.ts';
 import { aligned } from '../targets/report.ts';
 import { runProgram } from '../peers/programs.ts';
 import { spreadOf } from '../statistics.ts';

@@ -5,7 +5,7 @@
  * Ceilings are written in advance, so an acknowledgement rarely waits for the disk.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { addMs, maxTimestamp } from '../../src/base/timestamp.ts';
 

@@ -7,7 +7,7 @@
  * clocks (CLOCK-4). clock-ceiling.ts keeps the clock from going back across a restart (CLOCK-1).
  */
 import { assert } from '../../src/base/assert.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, timestampOfUnixMs } from '../../src/base/timestamp.ts';
 import type { Clock } from '../../src/base/env/env.ts';

@@ -15,7 +15,7 @@ import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { AttemptId } from '../../src/base/ids.ts';
 import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';

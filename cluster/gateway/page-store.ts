@@ -3,7 +3,7 @@
  * scratch file, with a small cache of recently read pages. No space is freed until the transaction ends. File reads are
  * synchronous, like point reads of the storage engine.
  */
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { ScratchFile, ScratchFiles } from '../../src/base/scratch.ts';
 import { WritePage } from './write-page.ts';
 

@@ -13,7 +13,7 @@
  */
 import type { AttemptId } from '../../src/base/ids.ts';
 import { formatAttemptId } from '../../src/base/ids.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { intersectSpans, pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

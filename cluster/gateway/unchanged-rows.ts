@@ -9,7 +9,7 @@ import { must } from '../../src/base/assert.ts';
 import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { sizeOfPart } from '../../src/base/packed-rows.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

@@ -20,7 +20,7 @@ import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { hasPrefix, keyAfter } from '../../src/base/span.ts';
 import { indexPrefixOf } from '../../src/base/kv/keyspace.ts';
-import { SortedMap, entryAt, moveNext, positionOf } from '../../src/base/sorted-map.ts';
+import { SortedMap, entryAt, moveNext, positionOf } from '../../src/base/collections/sorted-map.ts';
 import type { Write } from '../protocol/requests.ts';
 import { KeyFilter, hashOf } from './key-filter.ts';
 import type { SpillOptions } from './page-store.ts';

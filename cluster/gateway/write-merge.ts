@@ -2,7 +2,7 @@
  * A k-way merge of sorted write sources. It yields the newest write of each key in ascending order. Later sources hold
  * newer writes.
  */
-import { KeyHeap } from '../../src/base/key-heap.ts';
+import { KeyHeap } from '../../src/base/collections/key-heap.ts';
 import type { Key } from '../../src/base/span.ts';
 import { prefixEnd } from '../../src/base/span.ts';
 import { TABLES_SPAN, indexPrefixOf } from '../../src/base/kv/keyspace.ts';

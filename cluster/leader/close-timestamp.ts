@@ -10,7 +10,7 @@
  *
  * Closing needs neither a lease nor a log entry, so it adds no cost to idle ranges.
  */
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { LogPosition } from '../protocol/requests.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -5,7 +5,7 @@
  */
 import type { AttemptId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { RangeReply, Write } from '../protocol/requests.ts';
 import type { Command } from '../replica/command.ts';
 import { isPublishedByAppends } from '../replica/publication.ts';

@@ -3,8 +3,8 @@
  * record that has read a key that it writes, an existence check on a row that it deletes (TXN-18), or a schema change.
  * The commit waits if waiting can help and cannot deadlock (TXN-14). Otherwise it is refused at once.
  */
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../protocol/requests.ts';

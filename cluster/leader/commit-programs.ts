@@ -12,8 +12,8 @@
  */
 import { must } from '../../src/base/assert.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { RangeReply, Write } from '../protocol/requests.ts';
 import type { CommitJob } from './commit-job.ts';
 import { waitInQueue } from './eval-lock.ts';

@@ -20,7 +20,7 @@
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import { txnNode } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
@@ -37,7 +37,7 @@ import type {
   ReleaseRequest,
   UnlockRequest,
 } from '../protocol/requests.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import { tableSpan } from '../../src/base/kv/keyspace.ts';
 import {
   areStillUnchanged,

@@ -15,7 +15,7 @@
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import { txnNode } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { RangeReply, RunRequest } from '../protocol/requests.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { CommitJob } from './commit-job.ts';

@@ -10,7 +10,7 @@
 import { unreachable } from '../../src/base/assert.ts';
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
 import { prepareTxn } from './eval-commit.ts';

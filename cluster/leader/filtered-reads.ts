@@ -7,8 +7,8 @@
  * therefore never relies on a filter.
  */
 import { abandon, isPromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

@@ -6,8 +6,8 @@
  * Latest reads are counted per range, not per key. If none has arrived since the last completed gather began, a write
  * needs no new gather. A new leader's initial gather covers the reads that earlier leaders served.
  */
-import { ChurnMap } from '../../src/base/churn-map.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { ChurnMap } from '../../src/base/collections/churn-map.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanContains, spansOverlap } from '../../src/base/span.ts';

@@ -10,7 +10,7 @@
  * - RANGE-1: once a leadership transfer is proposed, `isTransferring` is true and nothing more is served or proposed.
  * - Proposals are applied in the order in which they were made. If the term ends first, their outcome is unknown.
  */
-import { ChurnMap } from '../../src/base/churn-map.ts';
+import { ChurnMap } from '../../src/base/collections/churn-map.ts';
 import { assert, must } from '../../src/base/assert.ts';
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';

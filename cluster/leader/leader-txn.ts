@@ -16,7 +16,7 @@
 import type { TxnId } from '../../src/base/ids.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { KvTxn, LockOptions, LockedRow, TableFence } from '../../src/base/kv/kv-client.ts';

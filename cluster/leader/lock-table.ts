@@ -22,7 +22,7 @@
  * only from when a transaction requests the fence (`claimTable`) until the fence has no holders or waiters. At other
  * times they cost nothing.
  */
-import { ChurnMap } from '../../src/base/churn-map.ts';
+import { ChurnMap } from '../../src/base/collections/churn-map.ts';
 import { assert, must } from '../../src/base/assert.ts';
 import type { NodeId, TxnId } from '../../src/base/ids.ts';
 import { txnNode } from '../../src/base/ids.ts';

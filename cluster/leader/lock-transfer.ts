@@ -4,7 +4,7 @@
  * memory, and the right range keeps its own until it is removed.
  */
 import type { TxnId } from '../../src/base/ids.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { isFenceKey, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
 import { fenceBefore } from '../replica/apply.ts';

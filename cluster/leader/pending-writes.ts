@@ -6,9 +6,9 @@
  * This state is only in the leader's memory, and is rebuilt from the prepare records when a term begins. All methods
  * are synchronous.
  */
-import { ChurnMap } from '../../src/base/churn-map.ts';
+import { ChurnMap } from '../../src/base/collections/churn-map.ts';
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { isExistenceCheck, keyAfter, readTouches, spansOverlap } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

@@ -16,7 +16,7 @@
  */
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import type { TxnId } from '../../src/base/ids.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Span } from '../../src/base/span.ts';
 import type { Env, Timer } from '../../src/base/env/env.ts';
 import type { LockWaits } from '../protocol/requests.ts';

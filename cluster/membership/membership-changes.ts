@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import { nodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { allAcceptors } from '../clock/acceptors.ts';
 import type { NodeAddress, MembershipRecord, MemberNode } from './membership-record.ts';

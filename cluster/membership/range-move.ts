@@ -8,8 +8,8 @@
  * voters first transfers its leadership and row locks to one of them.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import type { LedRange } from './led-range.ts';
 

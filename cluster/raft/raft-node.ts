@@ -24,7 +24,7 @@
 import { assert } from '../../src/base/assert.ts';
 import type { Counters } from '../../src/base/counters.ts';
 import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { Ballot } from './ballot.ts';
 import { Configurations, mayFollow } from './configurations.ts';
 import { ElectionClock } from './election-clock.ts';

@@ -5,8 +5,8 @@
  * serve reads without a leader, lease or clock.
  */
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import { spanCovers, spanHasAll } from '../../src/base/span.ts';
 import type { GetRequest, RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { Replica } from './replica.ts';

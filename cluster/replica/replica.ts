@@ -16,7 +16,7 @@ import type { Cancellation } from '../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { AttemptId, NodeId, RangeId, TxnId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, addMs, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';

@@ -8,7 +8,7 @@
  * while their coalesced heartbeats are answered (LEASE-6). A node that misses an announcement requests a full one.
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
 import type { Env } from '../../src/base/env/env.ts';

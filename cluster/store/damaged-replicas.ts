@@ -16,8 +16,8 @@
  * the snapshot is sent. Splits, merges and moves treat it like any replica that lags.
  */
 import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { spanCovers } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';

@@ -7,8 +7,8 @@
  * rejected.
  */
 import type { RangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Span } from '../../src/base/span.ts';
 import { spanOutside, spansOverlap } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';

@@ -19,8 +19,8 @@
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/mutant.ts';
-import { reached } from '../../src/base/probe.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { spanContains, spansOverlap } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';

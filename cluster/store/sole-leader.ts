@@ -7,7 +7,7 @@
  */
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 
 interface LedRange {

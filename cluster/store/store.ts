@@ -22,7 +22,7 @@ import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { LockQueue } from '../../src/base/kv/lock-queue.ts';

@@ -14,7 +14,7 @@
  * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
  * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
  */
-import { ChurnMap } from '../../src/base/churn-map.ts';
+import { ChurnMap } from '../../src/base/collections/churn-map.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/errors.ts';
 import { Cancellation } from '../../src/base/cancellation.ts';

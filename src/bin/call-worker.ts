@@ -7,9 +7,9 @@ import type { OffloadedCall } from '../../sql/functions/offloaded-call.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import { datumBytes } from '../../sql/types/datum-size.ts';
 import { installHeapGauge } from '../base/heap-gauge.ts';
-import { V8HeapGauge } from '../base/env/node/v8-heap-gauge.ts';
-import type { WorkerReply, WorkerRequest } from './call-channel.ts';
-import { DatumAssembler, datumMessages } from './call-channel.ts';
+import { V8HeapGauge } from '../base/env/node/heap/v8-heap-gauge.ts';
+import type { WorkerReply, WorkerRequest } from '../app/host/workers/call-channel.ts';
+import { DatumAssembler, datumMessages } from '../app/host/workers/call-channel.ts';
 
 function send(reply: WorkerReply): Promise<unknown> {
   return new Promise((resolve) => process.send?.(reply, resolve));

@@ -7,7 +7,7 @@ import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
 import { parseCommandLine } from './cli/command-line.ts';
 import { UsageError } from './cli/flag-parser.ts';
-import { GROUP_AND_OTHERS } from './data-directory.ts';
+import { GROUP_AND_OTHERS } from '../app/host/directory/data-directory.ts';
 
 /** The exit status that a shell reports for a process killed by SIGPIPE. */
 const SIGPIPE_EXIT_CODE = 141;

@@ -56,7 +56,7 @@ const sources = parts.map((dir) => path.join(root, dir));
 const configs = ['tsconfig.json', 'tsconfig.build.json', 'package-lock.json'];
 if (newest([...sources, ...configs.map((file) => path.join(root, file))]) > newest([stamp])) {
   print('compiling ...');
-  const { buildAll } = await import('./build.mjs');
+  const { buildAll } = await import('../build/build.mjs');
   await buildAll(root).catch((error) => fail(error.message));
   writeFileSync(stamp, '');
 }

@@ -7,7 +7,7 @@ import path from 'node:path';
 import * as errors from '../base/errors.ts';
 import type * as Testing from '../testing/index.ts';
 import { cacheFileOf, runScript } from './cached-script.ts';
-import { packageRoot } from './package.ts';
+import { packageRoot } from '../app/host/package.ts';
 
 const SCRIPTS = ['dist/src/testing/testing.cjs', 'dist/src/bin/node.cjs'];
 

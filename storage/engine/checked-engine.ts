@@ -15,7 +15,7 @@
  * accepts for repair.
  */
 import { assert } from '../../src/base/assert.ts';
-import { isBroken } from '../../src/base/mutant.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Disk } from '../../src/base/env/disk.ts';
 import { DiskError } from '../../src/base/env/disk.ts';
 import type {

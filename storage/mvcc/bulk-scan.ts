@@ -6,7 +6,7 @@
  * call.
  */
 import type { PackedRows } from '../../src/base/packed-rows.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

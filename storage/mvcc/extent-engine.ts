@@ -16,7 +16,7 @@
  * completes. A cursor over heads must have both bounds within the key space of heads.
  */
 import { must } from '../../src/base/assert.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, pointSpan, spanCovers } from '../../src/base/span.ts';
 import { decodeBlock, encodeBlock, findInBlock } from '../codec/row-block.ts';

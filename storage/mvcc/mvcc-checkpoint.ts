@@ -32,7 +32,7 @@ import type { BatchWriter } from './batch-writer.ts';
 import type { BulkPart } from './bulk-rows.ts';
 import type { CheckpointPacer } from './checkpoint-pace.ts';
 import type { Memtable } from './memtable.ts';
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../src/base/span.ts';
 import { KEY_MIN, keyAfter } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

@@ -7,7 +7,7 @@
  * credit, and a load, which runs in the background, uses it up. Loading thus costs about as much as the slow reads did,
  * even if the cache is too small to help.
  */
-import { reached } from '../../src/base/probe.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';

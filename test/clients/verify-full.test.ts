@@ -10,7 +10,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { NodeCertificates } from '../../src/base/env/node/node-certificates.ts';
+import { NodeCertificates } from '../../src/base/env/node/net/node-certificates.ts';
 import { nodeClock } from '../../src/base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { NodeMemory } from '../../sql/exec/node-memory.ts';
-import { CallPool } from '../../src/bin/call-pool.ts';
+import { CallPool } from '../../src/app/host/workers/call-pool.ts';
 import { TEXT } from '../../sql/types/sql-type.ts';
 import type { OffloadedCall } from '../../sql/functions/offloaded-call.ts';
 

@@ -7,7 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import { readConfig, saveConfig } from '../../src/bin/node-file.ts';
+import { readConfig, saveConfig } from '../../src/app/host/directory/node-file.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { Command, nodesIn } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';

@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { makeReplay } from '../../src/bin/replay-process.ts';
+import { makeReplay } from '../../src/app/host/process/replay-process.ts';
 import { unpackReplay } from '../../src/app/console/packed-replay.ts';
 import { launchChromium, wantsChromium } from '../support/chromium.ts';
 import { Command } from '../support/command.ts';

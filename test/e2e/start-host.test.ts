@@ -9,7 +9,7 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lockDirectory } from '../../src/bin/directory-lock.ts';
+import { lockDirectory } from '../../src/app/host/directory/directory-lock.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';

@@ -7,11 +7,11 @@ import { describe, expect, it } from 'vitest';
 import { QuorateError } from '../../src/base/errors.ts';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { issueAuthority } from '../../src/bin/issue-certificate.ts';
+import { issueAuthority } from '../../src/app/host/certificates/issue-certificate.ts';
 import { parseConnectionUrl } from '../../src/app/client/connection-url.ts';
 import type { Network, NetworkHandlers } from '../../src/base/env/env.ts';
-import { certificatesIn } from '../../src/base/env/node/certificate-files.ts';
-import { FrameSplitter } from '../../src/base/env/node/frame-splitter.ts';
+import { certificatesIn } from '../../src/base/env/node/net/certificate-files.ts';
+import { FrameSplitter } from '../../src/base/env/node/peers/frame-splitter.ts';
 import {
   HELLO_BYTES_MAX,
   decodeHello,
@@ -19,7 +19,7 @@ import {
   encodeHello,
   encodeRefusal,
   helloProblem,
-} from '../../src/base/env/node/peer-hello.ts';
+} from '../../src/base/env/node/peers/peer-hello.ts';
 import { SimSwitch } from '../../src/app/sim/switch.ts';
 import { SimClock, SimProcess, SimWorld } from '../../src/app/sim/world.ts';
 import { Transport } from '../../cluster/transport/transport.ts';

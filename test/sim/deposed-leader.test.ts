@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import { nodeId } from '../../src/base/ids.ts';
-import type { Rule } from '../../src/base/mutant.ts';
+import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import type { Rule } from '../../src/base/mutant.ts';
+import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 

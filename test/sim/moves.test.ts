@@ -1,8 +1,8 @@
 /** Tests nodes that join and leave, and replicas that move between them, under transactions and faults. */
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../src/base/ids.ts';
-import type { Rule } from '../../src/base/mutant.ts';
-import type { Probe } from '../../src/base/probe.ts';
+import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import type { Probe } from '../../src/base/sim-hooks/probe.ts';
 import { addMs } from '../../src/base/timestamp.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';

@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Rule } from '../../src/base/mutant.ts';
+import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
 import type { Fault } from '../../src/app/sim/faults.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Reshape } from '../../src/app/sim/reshaper.ts';

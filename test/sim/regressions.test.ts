@@ -9,7 +9,7 @@ import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
 import { FrameWindow } from '../../cluster/transport/frame-window.ts';
 import { must } from '../../src/base/assert.ts';
 import { makeAttemptId, nodeId, rangeId } from '../../src/base/ids.ts';
-import type { Probe } from '../../src/base/probe.ts';
+import type { Probe } from '../../src/base/sim-hooks/probe.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../src/base/span.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';
 import { ReplicaBench } from '../support/replica-bench.ts';

@@ -1,7 +1,7 @@
 /** Runs the simulator on a fixed set of seeds. No checker may find a violation. */
 import { describe, expect, it } from 'vitest';
-import type { Probe } from '../../src/base/probe.ts';
-import { PROBES } from '../../src/base/probe.ts';
+import type { Probe } from '../../src/base/sim-hooks/probe.ts';
+import { PROBES } from '../../src/base/sim-hooks/probe.ts';
 import { RESHAPES } from '../../src/app/sim/reshaper.ts';
 import type { SimulationReport } from '../../src/app/sim/simulation.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';

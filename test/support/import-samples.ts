@@ -5,12 +5,12 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import type { Notation } from '../../src/app/import/column-profile.ts';
-import type { SourceOptions } from '../../src/app/import/open-source.ts';
-import { openSource } from '../../src/app/import/open-source.ts';
+import type { Notation } from '../../src/app/import/columns/column-profile.ts';
+import type { SourceOptions } from '../../src/app/import/sources/open-source.ts';
+import { openSource } from '../../src/app/import/sources/open-source.ts';
 import { convertRow, planNewTable } from '../../src/app/import/import-plan.ts';
 import { surveyFile } from '../../src/app/import/survey.ts';
-import type { TableOptions } from '../../src/app/import/table-rows.ts';
+import type { TableOptions } from '../../src/app/import/layout/table-rows.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-import-'));
 process.once('exit', () => fs.rmSync(dir, { recursive: true, force: true }));

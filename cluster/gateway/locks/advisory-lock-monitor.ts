@@ -17,7 +17,7 @@
  */
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import { txnNode } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Env } from '../../../src/base/env/env.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Acceptors } from '../../clock/acceptors.ts';

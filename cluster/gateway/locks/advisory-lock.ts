@@ -12,7 +12,7 @@
 import { cancellationOf } from '../../../src/base/cancellation.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { Key } from '../../../src/base/span.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
 import type {
   AdvisoryLockOptions,

@@ -19,7 +19,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import { txnNode } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Env } from '../../../src/base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { Transport } from '../../transport/transport.ts';

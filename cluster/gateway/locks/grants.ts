@@ -20,7 +20,7 @@ import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import {
   intersectSpans,

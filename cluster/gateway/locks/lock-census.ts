@@ -8,7 +8,7 @@
  * where to send the release when the transaction ends.
  */
 import { Cancellation } from '../../../src/base/cancellation.ts';
-import { ChurnMap } from '../../../src/base/churn-map.ts';
+import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
 import type { NodeId, RangeId, TxnId } from '../../../src/base/ids.ts';
 import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';

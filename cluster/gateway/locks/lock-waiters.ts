@@ -6,7 +6,7 @@
  * the leader does not know a waiter in two consecutive checks, the waiter requests its lock again.
  */
 import { must } from '../../../src/base/assert.ts';
-import { ChurnMap } from '../../../src/base/churn-map.ts';
+import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { Clock } from '../../../src/base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';

@@ -7,7 +7,7 @@
  * from that row on.
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { spanContains } from '../../../src/base/span.ts';
 import type { SkipLockedOptions, SkipLockedResult } from '../../../src/base/kv/kv-client.ts';

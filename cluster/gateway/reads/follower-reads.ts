@@ -8,7 +8,7 @@
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { RangeId } from '../../../src/base/ids.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';

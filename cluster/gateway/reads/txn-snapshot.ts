@@ -7,7 +7,7 @@
 import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/mutant.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';

@@ -6,7 +6,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import { rangeId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';

@@ -6,7 +6,7 @@
  * heartbeat. The leader always learns of the wake-up: the next answer lists the range or belongs to a new session.
  */
 import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { RaftGroup } from '../raft-group.ts';
 import type {
   CoalescedHeartbeat,

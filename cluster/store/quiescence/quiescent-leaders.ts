@@ -9,8 +9,8 @@
  * getting ordinary heartbeats.
  */
 import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import { isBroken } from '../../../src/base/mutant.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import { isSettled } from '../../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../raft-group.ts';
 import type {

@@ -3,7 +3,7 @@
  * be taken and restored without copying rows. Values are stored as binary strings, which need a third of the memory of
  * a Buffer.
  */
-import type { SortedMapState } from '../../../src/base/sorted-map.ts';
+import type { SortedMapState } from '../../../src/base/collections/sorted-map.ts';
 import {
   SortedMap,
   entryAt,
@@ -11,7 +11,7 @@ import {
   moveNext,
   movePrevious,
   positionOf,
-} from '../../../src/base/sorted-map.ts';
+} from '../../../src/base/collections/sorted-map.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
 import type { KvCursor, KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';

@@ -4,9 +4,9 @@
  * must close the sorter.
  */
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import { KeyHeap } from '../../../src/base/key-heap.ts';
+import { KeyHeap } from '../../../src/base/collections/key-heap.ts';
 import type { PackedRows } from '../../../src/base/packed-rows.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { ScratchFile } from '../../../src/base/scratch.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';

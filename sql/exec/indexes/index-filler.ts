@@ -8,7 +8,7 @@
  *
  * The scan also takes over if another schema change alters the table during the backfill.
  */
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { keyAfter, prefixSpan } from '../../../src/base/span.ts';
 import { wait } from '../../../src/base/steps.ts';

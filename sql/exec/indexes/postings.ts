@@ -6,7 +6,7 @@
  * little is read of the lists of common keys. A list may contain false positives, but never misses a row.
  */
 import { must } from '../../../src/base/assert.ts';
-import { mergeSort } from '../../../src/base/merge-sort.ts';
+import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { keyAfter, prefixEnd } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -14,7 +14,7 @@ import { must } from '../../../src/base/assert.ts';
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import type { PackedPart, PackedRows } from '../../../src/base/packed-rows.ts';
 import { allOf, cutParts } from '../../../src/base/packed-rows.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -26,7 +26,7 @@ import { DistinctAggregateSpill } from '../spill/distinct-aggregate-spill.ts';
 import { PartitionedRows } from '../spill/partitioned-rows.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
-import { mergeSort } from '../../../src/base/merge-sort.ts';
+import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
 import type { GroupColumns } from '../vectors/selected-groups.ts';
 import { SelectedGroups } from '../vectors/selected-groups.ts';

@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { BITMAP_ROWS_MAX } from '../../optimize/bitmap-path.ts';
-import { mergeSort } from '../../../src/base/merge-sort.ts';
+import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';

@@ -12,7 +12,7 @@ import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';
-import { mergeSort } from '../../../src/base/merge-sort.ts';
+import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { runToCompletion } from '../../../src/base/work.ts';
 import { RowFile } from '../spill/row-file.ts';

@@ -7,7 +7,7 @@
  * Expressions are encoded as in plan fragments. Increment `FORMAT` on any change to the layout or to `FilterShape`.
  */
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { isBroken } from '../../../src/base/mutant.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { lastSpentSteps, withinBudget } from '../../../src/base/work-budget.ts';
 import { ROW_END } from '../../../src/base/kv/keyspace.ts';

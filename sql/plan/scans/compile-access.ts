@@ -22,7 +22,7 @@ import { compileScalar, chargeRetainedScalars } from '../../compile/compile-scal
 import { NO_ROW } from '../../compile/frame.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { runToCompletion, inParts } from '../../../src/base/work.ts';
-import { mergeSort } from '../../../src/base/merge-sort.ts';
+import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Yielder } from '../../exec/operator.ts';

@@ -7,7 +7,7 @@
  * and the client gets the original conflict.
  */
 import { must } from '../../../src/base/assert.ts';
-import { reached } from '../../../src/base/probe.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../src/base/kv/kv-errors.ts';

@@ -13,7 +13,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';
-import { isBroken } from '../../../src/base/mutant.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import type { SetAside } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { SequenceHooks } from '../../functions/eval-context.ts';

@@ -4,7 +4,7 @@
  * are copied as raw bytes.
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
-import { mergeSort } from '../../../src/base/merge-sort.ts';
+import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { inParts } from '../../../src/base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';

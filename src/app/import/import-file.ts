@@ -7,24 +7,24 @@
  */
 import path from 'node:path';
 import type { WireClient } from '../client/wire-client.ts';
-import type { Notation } from './column-profile.ts';
-import { Database } from './database.ts';
+import type { Notation } from './columns/column-profile.ts';
+import { Database } from './load/database.ts';
 import type { ImportPlan } from './import-plan.ts';
 import { convertRow, createStatement, planExisting, planNewTable } from './import-plan.ts';
-import { fitName } from './header.ts';
+import { fitName } from './layout/header.ts';
 import { ImportError } from './import-error.ts';
-import { ImportRecord } from './import-record.ts';
+import { ImportRecord } from './load/import-record.ts';
 import { countOf, describeFile, describePlan } from './import-report.ts';
-import type { SourceOptions } from './open-source.ts';
-import { openSource } from './open-source.ts';
+import type { SourceOptions } from './sources/open-source.ts';
+import { openSource } from './sources/open-source.ts';
 import { printable } from './printable.ts';
 import type { ProgressLine } from './progress-line.ts';
 import type { Survey } from './survey.ts';
 import { surveyFile } from './survey.ts';
-import type { TableOptions } from './table-rows.ts';
-import type { TableName } from './target-table.ts';
-import { completeName, findTable, parseTableName, printTableName } from './target-table.ts';
-import { writeRows } from './write-rows.ts';
+import type { TableOptions } from './layout/table-rows.ts';
+import type { TableName } from './load/target-table.ts';
+import { completeName, findTable, parseTableName, printTableName } from './load/target-table.ts';
+import { writeRows } from './load/write-rows.ts';
 
 export interface ImportOptions extends SourceOptions, TableOptions, Notation {
   /** Target table. Defaults to the file's name without its extension. */

@@ -2,15 +2,15 @@
 import { quoteIdentifier } from '../../../sql/parser/print/print.ts';
 import type { Cell, Row } from './cell.ts';
 import { textOf } from './cell.ts';
-import type { FoundType } from './column-type.ts';
-import { checkUnambiguous, findType } from './column-type.ts';
-import type { Converter, Reading } from './column-value.ts';
-import { ValueFault, converterTo } from './column-value.ts';
+import type { FoundType } from './columns/column-type.ts';
+import { checkUnambiguous, findType } from './columns/column-type.ts';
+import type { Converter, Reading } from './columns/column-value.ts';
+import { ValueFault, converterTo } from './columns/column-value.ts';
 import { ImportError } from './import-error.ts';
 import { quoteForMessage } from './printable.ts';
 import type { Survey, SurveyedColumn } from './survey.ts';
-import type { ExistingTable, TableColumn, TableName } from './target-table.ts';
-import { printTableName } from './target-table.ts';
+import type { ExistingTable, TableColumn, TableName } from './load/target-table.ts';
+import { printTableName } from './load/target-table.ts';
 
 export interface PlannedColumn {
   readonly source: SurveyedColumn;

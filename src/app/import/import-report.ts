@@ -4,7 +4,7 @@ import type { RowSource } from './cell.ts';
 import type { ImportPlan, PlannedColumn } from './import-plan.ts';
 import { printable, quoteForMessage } from './printable.ts';
 import type { Survey } from './survey.ts';
-import { printTableName } from './target-table.ts';
+import { printTableName } from './load/target-table.ts';
 
 const SKIPPED_SHOWN_MAX = 10;
 

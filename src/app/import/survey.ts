@@ -1,12 +1,12 @@
 /** The first pass over a file: finds its header, columns and rows, and profiles the values of each column. */
 import type { RowSource } from './cell.ts';
-import type { Notation } from './column-profile.ts';
-import { ColumnProfile } from './column-profile.ts';
-import type { Column, Header, SkippedRow } from './header.ts';
-import type { RowWarning } from './row-warnings.ts';
-import { RowWarnings } from './row-warnings.ts';
-import type { TableOptions } from './table-rows.ts';
-import { TableRows, readHeader } from './table-rows.ts';
+import type { Notation } from './columns/column-profile.ts';
+import { ColumnProfile } from './columns/column-profile.ts';
+import type { Column, Header, SkippedRow } from './layout/header.ts';
+import type { RowWarning } from './layout/row-warnings.ts';
+import { RowWarnings } from './layout/row-warnings.ts';
+import type { TableOptions } from './layout/table-rows.ts';
+import { TableRows, readHeader } from './layout/table-rows.ts';
 
 /** Matches approximate values such as `<0.5` and `about 12`. They are neither numbers nor units. */
 const ESTIMATE = /^(?:[<>~≈≤≥]=?|about|approx\.?|ca\.?) ?-?\d/i;

@@ -3,7 +3,7 @@
  * which its clock resumes.
  */
 import type { RangeId } from '../../base/ids.ts';
-import { isBroken } from '../../base/mutant.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 import { segmentBytesOn } from '../../../cluster/space/disk-shares.ts';

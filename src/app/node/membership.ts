@@ -18,7 +18,7 @@
  * member's.
  */
 import type { NodeId } from '../../base/ids.ts';
-import { isBroken } from '../../base/mutant.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Disk } from '../../base/env/disk.ts';
 import type { Env } from '../../base/env/env.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';

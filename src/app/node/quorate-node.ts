@@ -13,7 +13,7 @@
 import type { SessionFactory } from '../../../sql/session/session-api.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { nodeId, rangeId } from '../../base/ids.ts';
-import { isBroken } from '../../base/mutant.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import { TS_ZERO } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';

@@ -5,7 +5,7 @@
  * Clients that have not logged in do not count against that limit, but have a login timeout. If too many of them are
  * pending, one from the address with the most pending connections is dropped.
  */
-import { firstOfLargestGroup } from '../../base/first-of-largest-group.ts';
+import { firstOfLargestGroup } from '../../base/collections/first-of-largest-group.ts';
 import type { IpRange } from '../../base/ip-address.ts';
 import { parseRange } from '../../base/ip-address.ts';
 import type { Env } from '../../base/env/env.ts';

@@ -5,7 +5,7 @@
  * trace.
  */
 import process from 'node:process';
-import type { Probe } from '../../base/probe.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
 import type { Random } from '../../base/env/env.ts';
 import { nameOf } from '../check/anomaly.ts';
 import { checkTransactions, explain } from '../check/check-history.ts';

@@ -4,8 +4,8 @@
  *
  * A filter may always be ignored. The read then depends on its whole span.
  */
-import { isBroken } from '../mutant.ts';
-import { reached } from '../probe.ts';
+import { isBroken } from '../sim-hooks/mutant.ts';
+import { reached } from '../sim-hooks/probe.ts';
 import type { Key, Span } from '../span.ts';
 import { readOutside, readWithin } from '../span.ts';
 

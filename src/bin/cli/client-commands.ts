@@ -24,7 +24,7 @@ export const SQL: CommandDefinition = command({
     url: URL_FLAG,
     command: { short: 'c', value: 'sql', description: 'Run this SQL and exit.' },
   },
-  run: async ({ flags }) => (await import('../sql.ts')).runSql(flags.url, flags.command),
+  run: async ({ flags }) => (await import('../commands/sql.ts')).runSql(flags.url, flags.command),
 });
 
 const DETECTED = 'detected from the file';
@@ -86,7 +86,7 @@ export const IMPORT: CommandDefinition = command({
   examples: ['import orders.csv --dry-run', 'import orders.csv --into sales.orders --dates dmy'],
   flags: IMPORT_FLAGS,
   run: async ({ flags, operands: [file = ''] }) =>
-    (await import('../import.ts')).runImport(file, flags),
+    (await import('../commands/import.ts')).runImport(file, flags),
 });
 
 const HTTP_FLAGS = {
@@ -122,7 +122,7 @@ export const STATUS: CommandDefinition = command({
     ...HTTP_FLAGS,
     why: { description: 'List only the ranges with a change in progress or blocked, and say why.' },
   },
-  run: async ({ flags }) => (await import('../status.ts')).runStatus(flags, flags.why),
+  run: async ({ flags }) => (await import('../commands/status.ts')).runStatus(flags, flags.why),
 });
 
 export const DOCTOR: CommandDefinition = command({
@@ -131,5 +131,5 @@ export const DOCTOR: CommandDefinition = command({
   details: 'The exit code is 1 if there are any.',
   examples: ['doctor', 'doctor --http db1:7480,db2:7480 --user alice --ca ca.crt'],
   flags: HTTP_FLAGS,
-  run: async ({ flags }) => (await import('../doctor.ts')).runDoctor(flags),
+  run: async ({ flags }) => (await import('../commands/doctor.ts')).runDoctor(flags),
 });

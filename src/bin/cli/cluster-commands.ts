@@ -14,7 +14,7 @@ export const INIT: CommandDefinition = command({
     'Start all founding members with the same `--join` list, then run this command once, on one of their hosts.',
   examples: ['init --data /var/lib/quorate'],
   flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../join.ts')).runInit(flags.data),
+  run: async ({ flags }) => (await import('../../app/host/join/join.ts')).runInit(flags.data),
 });
 
 export const DRAIN: CommandDefinition = command({
@@ -24,7 +24,7 @@ export const DRAIN: CommandDefinition = command({
     'The node transfers the leadership of its ranges. The command waits until the node has exited.',
   examples: ['drain --data /var/lib/quorate'],
   flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../drain.ts')).runDrain(flags.data),
+  run: async ({ flags }) => (await import('../commands/drain.ts')).runDrain(flags.data),
 });
 
 export const REBUILD: CommandDefinition = command({
@@ -35,7 +35,7 @@ export const REBUILD: CommandDefinition = command({
     'directory, and the node is rebuilt at its next start.',
   examples: ['rebuild --data /var/lib/quorate'],
   flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../rebuild.ts')).runRebuild(flags.data),
+  run: async ({ flags }) => (await import('../../app/host/recovery/rebuild.ts')).runRebuild(flags.data),
 });
 
 export const ACCEPT_LOSS: CommandDefinition = command({
@@ -45,7 +45,7 @@ export const ACCEPT_LOSS: CommandDefinition = command({
     'The node continues with the remaining data. Anything that only the missing members stored is lost.',
   examples: ['accept-loss --data /var/lib/quorate'],
   flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../accept-loss.ts')).runAcceptLoss(flags.data),
+  run: async ({ flags }) => (await import('../commands/accept-loss.ts')).runAcceptLoss(flags.data),
 });
 
 const RECOVER_FLAGS = {
@@ -76,7 +76,7 @@ export const RECOVER: CommandDefinition = command({
     'recover --data /var/lib/quorate --confirm 3f2a9c81d07e',
   ],
   flags: RECOVER_FLAGS,
-  run: async ({ flags }) => (await import('../recover.ts')).runRecover(flags),
+  run: async ({ flags }) => (await import('../commands/recover.ts')).runRecover(flags),
 });
 
 const NODE_FLAGS = {
@@ -101,7 +101,7 @@ function nodeCommand(name: NodeAction, text: SubcommandText): CommandDefinition 
     name,
     ...text,
     run: async ({ flags, operands: [id] }) =>
-      (await import('../node-command.ts')).runNodeCommand(name, id, flags),
+      (await import('../commands/node-command.ts')).runNodeCommand(name, id, flags),
   });
 }
 
@@ -170,7 +170,7 @@ function certCommand(name: CertKind, text: SubcommandText): CommandDefinition {
     name,
     ...text,
     run: async ({ flags, operands: [subject = ''] }) =>
-      (await import('../cert.ts')).runCert(name, subject, flags),
+      (await import('../commands/cert.ts')).runCert(name, subject, flags),
   });
 }
 

@@ -1,7 +1,7 @@
 /** Defines the commands that run nodes. */
 import { MEMBERS_MAX } from '../../app/node/config.ts';
-import { ACCESS_FLAGS } from '../access-flags.ts';
-import { SETTING_FLAGS } from '../setting-flags.ts';
+import { ACCESS_FLAGS } from './access-flags.ts';
+import { SETTING_FLAGS } from './setting-flags.ts';
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
 import { DEMO_DIR, RESTART_AFTER_MAX_S, RESTART_AFTER_S } from './defaults.ts';
@@ -48,7 +48,7 @@ export const DEMO: CommandDefinition = command({
   details: 'Each node is a separate process. Ctrl-C stops all nodes and keeps their data.',
   examples: ['demo', 'demo --nodes 5 --data ./five --memory 512MiB'],
   flags: DEMO_FLAGS,
-  run: async ({ flags }) => (await import('../demo.ts')).runDemo(flags),
+  run: async ({ flags }) => (await import('../commands/demo.ts')).runDemo(flags),
 });
 
 export const START_FLAGS = {
@@ -120,5 +120,5 @@ export const START: CommandDefinition = command({
     'start --data ./cluster --nodes-per-host 3',
   ],
   flags: START_FLAGS,
-  run: async ({ flags }) => (await import('../start.ts')).runStart(flags),
+  run: async ({ flags }) => (await import('../commands/start.ts')).runStart(flags),
 });

@@ -25,7 +25,7 @@ export const SIM: CommandDefinition = command({
     'fails.',
   examples: ['sim --seeds 1..20', 'sim --seed 42 --workload bank --page run.html'],
   flags: SIM_FLAGS,
-  run: async ({ flags, args }) => (await import('../sim.ts')).runSim(flags, args),
+  run: async ({ flags, args }) => (await import('../commands/sim.ts')).runSim(flags, args),
 });
 
 export const CHECK: CommandDefinition = command({
@@ -37,5 +37,5 @@ export const CHECK: CommandDefinition = command({
   examples: ['check history.jsonl'],
   keepsUnknownFlags: true,
   usageExitCode: 2,
-  run: async ({ operands: [file = ''] }) => (await import('../check.ts')).runCheck(file),
+  run: async ({ operands: [file = ''] }) => (await import('../commands/check.ts')).runCheck(file),
 });

@@ -1,9 +1,9 @@
 /** Generates docs/reference/cli.md from the command definitions. */
 import { it } from 'vitest';
-import { ACCESS_FLAGS } from '../../../src/bin/access-flags.ts';
+import { ACCESS_FLAGS } from '../../../src/bin/cli/access-flags.ts';
 import { QUORATE } from '../../../src/bin/cli/commands.ts';
 import type { CommandDefinition, Flags } from '../../../src/bin/cli/definition.ts';
-import { SETTING_FLAGS } from '../../../src/bin/setting-flags.ts';
+import { SETTING_FLAGS } from '../../../src/bin/cli/setting-flags.ts';
 import { flagTable } from './flag-table.ts';
 import { codeBlock, expectPage, list, prose, table } from './page.ts';
 

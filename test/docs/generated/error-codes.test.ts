@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { SqlState } from '../../../sql/errors/sqlstate.ts';
 import { SQLSTATE } from '../../../sql/errors/sqlstate.ts';
 import { must } from '../../../src/base/assert.ts';
-import * as exitCodes from '../../../src/bin/exit-codes.ts';
+import * as exitCodes from '../../../src/app/host/process/exit-codes.ts';
 import { codeBlock, expectPage, prose, table } from './page.ts';
 import { SOURCE_FILES, readSource } from './source-constants.ts';
 

@@ -4,8 +4,8 @@ import { COMPATIBILITY_SETTINGS } from '../../../sql/session/settings/compatibil
 import { ALL_SETTINGS } from '../../../sql/session/settings/setting-definitions.ts';
 import type { SettingDefinition } from '../../../sql/session/settings/setting-kinds.ts';
 import { SUPERUSER_SETTINGS } from '../../../sql/session/settings/superuser-settings.ts';
-import { ACCESS_FLAGS } from '../../../src/bin/access-flags.ts';
-import { SETTING_FLAGS } from '../../../src/bin/setting-flags.ts';
+import { ACCESS_FLAGS } from '../../../src/bin/cli/access-flags.ts';
+import { SETTING_FLAGS } from '../../../src/bin/cli/setting-flags.ts';
 import { flagTable } from './flag-table.ts';
 import { codeBlock, expectPage, prose, table } from './page.ts';
 
@@ -53,7 +53,7 @@ it('only compatibility settings are listed as having no effect for lack of a des
 it('settings.md describes the node and session settings', async () => {
   await expectPage('settings.md', {
     title: 'Settings',
-    source: 'the flags in `src/bin` and the definitions in `sql/session/settings`',
+    source: 'the flags in `src/bin/cli` and the definitions in `sql/session/settings`',
     blocks: [
       'A node setting is a flag of `quorate start`:',
       codeBlock('sh', 'quorate start --data /var/lib/quorate --memory 4GiB --history 3600'),

@@ -1,9 +1,9 @@
 /** Checks that the command lines of earlier releases keep their meaning, and tests the help and the usage errors. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { ACCESS_FLAGS } from '../../../src/bin/access-flags.ts';
+import { ACCESS_FLAGS } from '../../../src/bin/cli/access-flags.ts';
 import { helpOf, parseCommandLine } from '../../../src/bin/cli/command-line.ts';
 import { QUORATE } from '../../../src/bin/cli/commands.ts';
-import { SETTING_FLAGS } from '../../../src/bin/setting-flags.ts';
+import { SETTING_FLAGS } from '../../../src/bin/cli/setting-flags.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 afterEach(() => void vi.restoreAllMocks());

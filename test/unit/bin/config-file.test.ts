@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { parseConfigFile } from '../../../src/bin/config-file.ts';
+import { parseConfigFile } from '../../../src/bin/cli/config-file.ts';
 import { parseCommandLine } from '../../../src/bin/cli/command-line.ts';
 
 let file: string;

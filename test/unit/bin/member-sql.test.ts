@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { rangeId } from '../../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
-import { MemberSql } from '../../../src/bin/member-sql.ts';
+import { MemberSql } from '../../../src/bin/commands/member-sql.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 
 it('lists each blocking range once, by its id or, if that is unknown, by its key span', async () => {

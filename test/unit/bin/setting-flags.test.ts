@@ -1,7 +1,7 @@
 /** Tests how the flags of `start` and `demo` become settings, and how `node.json` keeps them for later starts. */
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { SETTING_FLAGS, argumentsOf, settingsOf } from '../../../src/bin/setting-flags.ts';
+import { SETTING_FLAGS, argumentsOf, settingsOf } from '../../../src/bin/cli/setting-flags.ts';
 import type { NodeConfig } from '../../../src/app/node/config.ts';
 import { sharesOf } from '../../../src/app/node/memory-shares.ts';
 import {

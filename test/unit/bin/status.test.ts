@@ -5,9 +5,12 @@ import path from 'node:path';
 import process from 'node:process';
 import tls from 'node:tls';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
-import type { HttpServer } from '../../../src/base/env/node/http-server.ts';
-import { serveHttp } from '../../../src/base/env/node/http-server.ts';
+import {
+  issueAuthority,
+  issueForNode,
+} from '../../../src/app/host/certificates/issue-certificate.ts';
+import type { HttpServer } from '../../../src/base/env/node/net/http-server.ts';
+import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 const life = { nowMs: Date.now(), days: 9 };

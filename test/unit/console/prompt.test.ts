@@ -4,7 +4,10 @@
 import tls from 'node:tls';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
+import {
+  issueAuthority,
+  issueForNode,
+} from '../../../src/app/host/certificates/issue-certificate.ts';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
 import type { Activity, QueryDone } from '../../../src/app/console/api.ts';
 import type { Caller } from '../../../src/app/console/calls.ts';
@@ -12,8 +15,8 @@ import { json } from '../../../src/app/console/calls.ts';
 import { PromptSessions } from '../../../src/app/console/prompt/prompt-sessions.ts';
 import { whyNoPrompt } from '../../../src/app/console/prompt/prompt-access.ts';
 import type { Scheduler } from '../../../src/base/env/env.ts';
-import type { HttpServer } from '../../../src/base/env/node/http-server.ts';
-import { serveHttp } from '../../../src/base/env/node/http-server.ts';
+import type { HttpServer } from '../../../src/base/env/node/net/http-server.ts';
+import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
 import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
 import { PasswordStretcher } from '../../../src/base/env/node/stretch-password.ts';

@@ -7,11 +7,14 @@ import net from 'node:net';
 import tls from 'node:tls';
 import pg from 'pg';
 import { afterEach, expect, it } from 'vitest';
-import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
+import {
+  issueAuthority,
+  issueForNode,
+} from '../../../src/app/host/certificates/issue-certificate.ts';
 import type { HttpHandler } from '../../../src/base/env/http.ts';
-import type { HttpServer, HttpServerOptions } from '../../../src/base/env/node/http-server.ts';
-import { serveHttp } from '../../../src/base/env/node/http-server.ts';
-import { RefusalLog } from '../../../src/base/env/node/refusal-log.ts';
+import type { HttpServer, HttpServerOptions } from '../../../src/base/env/node/net/http-server.ts';
+import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
+import { RefusalLog } from '../../../src/base/env/node/net/refusal-log.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 import { httpRequest } from '../../support/http-client.ts';
 

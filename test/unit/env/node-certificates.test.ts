@@ -4,13 +4,13 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { IssuedPair } from '../../../src/bin/issue-certificate.ts';
+import type { IssuedPair } from '../../../src/app/host/certificates/issue-certificate.ts';
 import {
   issueAuthority,
   issueForClient,
   issueForNode,
-} from '../../../src/bin/issue-certificate.ts';
-import { NodeCertificates } from '../../../src/base/env/node/node-certificates.ts';
+} from '../../../src/app/host/certificates/issue-certificate.ts';
+import { NodeCertificates } from '../../../src/base/env/node/net/node-certificates.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 
 const NOW = Date.UTC(2026, 11, 24, 12);

@@ -9,8 +9,8 @@ import { httpRequest } from '../../support/http-client.ts';
 import type { Endpoint } from '../../support/tcp-endpoints.ts';
 import { freePort } from '../../support/free-ports.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';
-import type { JoinRequest } from '../../../src/base/env/node/join-protocol.ts';
-import { requestJoin } from '../../../src/base/env/node/join-protocol.ts';
+import type { JoinRequest } from '../../../src/base/env/node/peers/join-protocol.ts';
+import { requestJoin } from '../../../src/base/env/node/peers/join-protocol.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);

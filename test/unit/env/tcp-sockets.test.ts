@@ -7,7 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { Listener, StreamSocket } from '../../../src/base/env/sockets.ts';
-import { clientSockets } from '../../../src/base/env/node/tcp-sockets.ts';
+import { clientSockets } from '../../../src/base/env/node/net/tcp-sockets.ts';
 
 const HOST = '127.0.0.1';
 const listeners: Listener[] = [];

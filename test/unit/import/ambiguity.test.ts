@@ -3,7 +3,7 @@
  * question.
  */
 import { describe, expect, it } from 'vitest';
-import { findHeaderLine } from '../../../src/app/import/header-line.ts';
+import { findHeaderLine } from '../../../src/app/import/layout/header-line.ts';
 import { sampleFile, analyzeSample } from '../../support/import-samples.ts';
 
 const read = (content: string | Buffer, options = {}) =>

@@ -1,6 +1,6 @@
 /** Tests the parsing of dates and times in common notations, both day-first and month-first. */
 import { expect, it } from 'vitest';
-import { readMoment } from '../../../src/app/import/dates.ts';
+import { readMoment } from '../../../src/app/import/columns/dates.ts';
 
 const same = (text: string, moment: string): [string, string, string] => [text, moment, moment];
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
 import type { ImportOptions, ImportEnvironment } from '../../../src/app/import/import-file.ts';
 import { importFile } from '../../../src/app/import/import-file.ts';
-import { ImportRecord } from '../../../src/app/import/import-record.ts';
+import { ImportRecord } from '../../../src/app/import/load/import-record.ts';
 import { ProgressLine } from '../../../src/app/import/progress-line.ts';
 import { sampleFile } from '../../support/import-samples.ts';
 import type { LocalServer } from '../../support/local-server.ts';

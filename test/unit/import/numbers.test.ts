@@ -1,6 +1,6 @@
 /** Tests the parsing of numbers in common notations, with a decimal point and with a decimal comma. */
 import { expect, it } from 'vitest';
-import { isCode, readNumber } from '../../../src/app/import/numbers.ts';
+import { isCode, readNumber } from '../../../src/app/import/columns/numbers.ts';
 
 it.each([
   ['12', '12', '12'],

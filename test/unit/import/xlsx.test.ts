@@ -1,6 +1,6 @@
 /** Tests importing Excel workbooks, in the variants that different programs write. */
 import { expect, it } from 'vitest';
-import { momentOf, displayOfFormat } from '../../../src/app/import/xlsx/cell-formats.ts';
+import { momentOf, displayOfFormat } from '../../../src/app/import/sources/xlsx/cell-formats.ts';
 import { sampleFile, analyzeSample } from '../../support/import-samples.ts';
 import { zipFile } from '../../support/zip-file.ts';
 

@@ -2,9 +2,12 @@
 import pg from 'pg';
 import tls from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { issueAuthority, issueForNode } from '../../../src/bin/issue-certificate.ts';
+import {
+  issueAuthority,
+  issueForNode,
+} from '../../../src/app/host/certificates/issue-certificate.ts';
 import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
-import { serveHttp } from '../../../src/base/env/node/http-server.ts';
+import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
 import { PasswordStretcher } from '../../../src/base/env/node/stretch-password.ts';
 import type { PagePorts } from '../../../src/app/node/node-pages.ts';
 import { NodePages } from '../../../src/app/node/node-pages.ts';

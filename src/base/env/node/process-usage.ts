@@ -7,8 +7,8 @@ import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import process from 'node:process';
 import v8 from 'node:v8';
 import type { DescribedCounters } from '../../counter-descriptions.ts';
-import type { GcPause, GcMonitor } from './gc-pauses.ts';
-import { watchGc } from './gc-pauses.ts';
+import type { GcPause, GcMonitor } from './heap/gc-pauses.ts';
+import { watchGc } from './heap/gc-pauses.ts';
 
 export interface ProcessUsage {
   /** Time since the process started, on the same clock as `gcLongest`. */

@@ -7,7 +7,7 @@ import {
   isCell,
   planCells,
 } from '../../../../bench/pipeline/sweeps.ts';
-import { settingsOf } from '../../../../src/bin/setting-flags.ts';
+import { settingsOf } from '../../../../src/bin/cli/setting-flags.ts';
 
 describe('the plan of an ablation', () => {
   it.each([true, false])('has every cell of every sweep, once (quick: %s)', (isQuick) => {

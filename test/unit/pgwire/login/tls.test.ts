@@ -12,9 +12,9 @@ import {
   issueAuthority,
   issueForClient,
   issueForNode,
-} from '../../../../src/bin/issue-certificate.ts';
-import type { IssuedPair } from '../../../../src/bin/issue-certificate.ts';
-import { NodeCertificates } from '../../../../src/base/env/node/node-certificates.ts';
+} from '../../../../src/app/host/certificates/issue-certificate.ts';
+import type { IssuedPair } from '../../../../src/app/host/certificates/issue-certificate.ts';
+import { NodeCertificates } from '../../../../src/base/env/node/net/node-certificates.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { NodeDisk } from '../../../../src/base/env/node/node-disk.ts';
+import { NodeDisk } from '../../../../src/base/env/node/disk/node-disk.ts';
 import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
 import { seededRandom } from '../../../../src/app/sim/world.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';

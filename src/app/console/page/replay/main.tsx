@@ -1,4 +1,4 @@
-/** The entry point of a standalone replay page, which embeds its replay as JSON (src/bin/replay-page.ts). */
+/** The entry point of a standalone replay page, which embeds its replay as JSON (src/bin/commands/replay-page.ts). */
 import { render } from 'preact';
 import type { PackedReplay } from '../../packed-replay.ts';
 import { unpackReplay } from '../../packed-replay.ts';

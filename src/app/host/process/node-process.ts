@@ -1,0 +1,446 @@
+/**
+ * Runs one node on the real clock, network and disk until it is asked to stop. `start` has already read the
+ * configuration.
+ *
+ * Loading the node's modules is the slowest part of startup. `start` takes the directory lock before loading them. The
+ * previous process cannot have made a lease promise after that point, so the loading time counts toward the wait that
+ * follows a restart.
+ */
+import os from 'node:os';
+import path from 'node:path';
+import process from 'node:process';
+import type { NodeAddress } from '../../../../cluster/membership/membership-record.ts';
+import { engineSizesOn } from '../../../../cluster/space/disk-shares.ts';
+import type { DescribedCounters } from '../../../base/counter-descriptions.ts';
+import { Counters } from '../../../base/counters.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { NetworkStatus } from '../../admin/status.ts';
+import { DiskError } from '../../../base/env/disk.ts';
+import type { Logger } from '../../../base/env/env.ts';
+import { driveCacheFlush } from '../../../base/env/node/disk/directory-sync.ts';
+import { letHeapGrow } from '../../../base/env/node/heap/heap-growth.ts';
+import { nurseryPolicy } from '../../../base/env/node/heap/nursery.ts';
+import type { HttpServer } from '../../../base/env/node/net/http-server.ts';
+import { serveHttp } from '../../../base/env/node/net/http-server.ts';
+import { NodeCertificates } from '../../../base/env/node/net/node-certificates.ts';
+import { nodeClock } from '../../../base/env/node/node-clock.ts';
+import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
+import { nodeRandom } from '../../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
+import { pinoLogger } from '../../../base/env/node/pino-logger.ts';
+import { diskSpaceOf, heapLimitBytes, watchProcess } from '../../../base/env/node/process-usage.ts';
+import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
+import { RefusalLog } from '../../../base/env/node/net/refusal-log.ts';
+import { TcpNetwork } from '../../../base/env/node/peers/tcp-network.ts';
+import { PasswordStretcher } from '../../../base/env/node/stretch-password.ts';
+import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
+import type { NodeConfig } from '../../node/config.ts';
+import { ConfigError } from '../../node/config.ts';
+import { listenAddressesOf } from '../../node/listen-addresses.ts';
+import {
+  formatSize,
+  heapBytesOf,
+  heapFlags,
+  heapLimitsOf,
+  callWorkersOf,
+} from '../../node/memory-shares.ts';
+import { membersOf } from '../../node/members.ts';
+import { networkWarnings } from '../../node/network-trust.ts';
+import { NodePages } from '../../node/node-pages.ts';
+import type { Admission, NodePorts } from '../../node/node-ports.ts';
+import { QuorateNode } from '../../node/quorate-node.ts';
+import type { AccessRules } from '../../pgwire/login/access-rules.ts';
+import { RESERVED_CONNECTIONS } from '../../pgwire/server.ts';
+import { verifyPassword, logInToMonitor } from '../../pgwire/login/password-login.ts';
+import { GarbageSweeper } from '../../../../sql/schema/garbage-sweeper.ts';
+import { Planner } from '../../../../sql/plan/planner.ts';
+import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
+import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
+import type { StretchPassword } from '../../../../sql/session/session-api.ts';
+import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
+import { readRules, writtenRules } from './client-rules.ts';
+import { consumeLossAcceptance } from '../../../bin/commands/accept-loss.ts';
+import { finishRecovery } from '../recovery/after-recovery.ts';
+import { SavedMembership } from './saved-membership.ts';
+import { NodeJoinHandler } from '../join/join-handler.ts';
+import { waitForDrainRequest } from '../../../bin/commands/drain.ts';
+import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
+import { damageIn, rebuildAdvice } from '../recovery/rebuild.ts';
+import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
+import { EngineError } from '../../../../storage/engine/engine.ts';
+import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../../storage/engine/level-engine.ts';
+import { LevelFiles } from '../../../../storage/engine/level-files.ts';
+import { must } from '../../../base/assert.ts';
+import type { CallHandler } from '../../console/calls.ts';
+import type { FaultyPorts } from '../../console/demo/faulty-ports.ts';
+import { NodeConsole } from '../../console/node-console.ts';
+import { whyNoPrompt } from '../../console/prompt/prompt-access.ts';
+import { consoleFile } from './console-files.ts';
+import { DemoNode } from '../demo/demo-node.ts';
+import { makeReplay } from './replay-process.ts';
+import { installHeapGauge } from '../../../base/heap-gauge.ts';
+import { V8HeapGauge } from '../../../base/env/node/heap/v8-heap-gauge.ts';
+import { CallPool } from '../workers/call-pool.ts';
+
+/** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
+const DRAIN_MAX_MS = 7000;
+
+export interface NodeProcess {
+  readonly config: NodeConfig;
+  /** The data directory, which this process has locked. */
+  readonly dir: string;
+  /** When the directory was locked, on the monotonic clock. */
+  readonly lockedMs: number;
+  /** The client authentication rules at startup. SIGHUP reloads them. */
+  readonly rules: AccessRules;
+  /** Set only if this very process was admitted as a new member. */
+  readonly admission: Admission | undefined;
+  /** The addresses from `--join`. They may include members that are missing from the node's membership record. */
+  readonly join: readonly NodeAddress[];
+}
+
+/** Runs the node, and resolves with the exit code after shutdown. */
+export async function runNode(started: NodeProcess): Promise<number> {
+  letHeapGrow();
+  const { config, dir } = started;
+  const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
+  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes())));
+  const counters = new Counters();
+  const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
+  warnOfHeap(config, log);
+  for (const warning of networkWarnings(membersOf(config), config.settings)) {
+    log.warn({}, `node: ${warning}`);
+    process.stderr.write(`quorate: node ${config.nodeId}: ${warning}\n`);
+  }
+  const certificates = await openCertificates(config, log);
+  const known = new SavedMembership(dir, config, log);
+  const mayRepair = (): boolean => config.settings.selfRepair && membersOf(known.config).length > 1;
+  const repair = new SelfRepair(dir, log, mayRepair);
+  const onFatal = fatalErrorHandler({ known, repair }, dir, log);
+  process.on('uncaughtException', onFatal);
+  process.on('unhandledRejection', onFatal);
+  const demo = await DemoNode.ofProcess(config.nodeId);
+  const opened = await openNode(
+    started,
+    { log, counters },
+    { certificates, known, repair, onFatal, faulty: demo?.ports },
+  ).catch((error: unknown) => {
+    const damage = damageIn(error);
+    if (damage === undefined) throw error;
+    log.error({ error: (error as Error).stack }, 'node: data is damaged');
+    const advice = membersOf(config).length === 1 ? '' : `; ${rebuildAdvice(dir)}`;
+    process.stderr.write(`quorate: ${damage}${advice}\n`);
+    return undefined;
+  });
+  if (opened === undefined) return FATAL_ERROR;
+  const { node, sessions } = opened;
+  const passwords = new PasswordStretcher(nodeClock);
+  const stretch: StretchPassword = (...hashed) => passwords.stretch(...hashed);
+  const { consoleSql = demo === undefined ? 'password' : 'trust' } = config.settings;
+  const own = new NodeConsole({
+    node,
+    onlooker: sessions.inspector(),
+    verifyPassword:
+      consoleSql === 'trust' ? undefined : (client) => verifyPassword(node.login, client, stretch),
+    makeReplay,
+    whyNoPrompt: (caller) => whyNoPrompt(config, caller),
+  });
+  const answer: CallHandler =
+    demo?.attach(node, own) ?? ((call, caller) => own.answer(call, caller));
+  const http = await startHttpServer(node, config, { log, certificates, answer, stretch });
+  await node.start();
+  repair.finish(node).catch(onFatal);
+  finishRecovery(dir, node, log).catch(onFatal);
+  known.catchUp(node, started.join, certificates).catch(onFatal);
+  const sweeper = new GarbageSweeper(node.kv, { scheduler: nodeScheduler });
+  sweeper.start();
+  const autoAnalyze = sessions.autoAnalyze({
+    isAnalyzing: config.settings.autovacuum,
+    onError: (error) => log.warn({ error: String(error) }, 'sql: could not analyze a table'),
+  });
+  autoAnalyze.start();
+  const learnedReads = sessions.learnedReadsStore((error) => {
+    log.warn({ error: String(error) }, 'sql: could not load or store the learned reservations');
+  });
+  learnedReads.start();
+  log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
+  process.on('SIGHUP', () => reloadRules(node, started, log));
+  const why = await Promise.race([nextSignal(), waitForDrainRequest(dir), known.struckOff]);
+  log.info({ why: why ?? 'drain' }, 'node: stopping');
+  sweeper.stop();
+  autoAnalyze.stop();
+  learnedReads.stop();
+  // A second signal ends the drain without waiting for clients.
+  if (why !== 'SIGINT') await Promise.race([node.drain(DRAIN_MAX_MS), nextSignal()]);
+  await http.close();
+  await node.stop();
+  certificates?.close();
+  return STOPPED;
+}
+
+/** Returns the handler for fatal errors, which reports the error and exits the process immediately. */
+function fatalErrorHandler(
+  { known, repair }: Pick<ProcessServices, 'known' | 'repair'>,
+  dir: string,
+  log: Logger,
+): (error: unknown) => never {
+  return (error) => {
+    const isRepaired = repair.scheduleRepair(error);
+    const text = isRepaired
+      ? `${error.message}; the node will be rebuilt from the other members at its next start`
+      : describeFatalError(error, known.config, dir);
+    log.error({ error: text }, 'node: cannot go on');
+    process.stderr.write(`quorate: ${text}\n`);
+    process.exit(isRepaired ? RESTART_TO_REPAIR : FATAL_ERROR);
+  };
+}
+
+/** Waits for a stop signal. SIGTERM lets clients finish their transactions, and SIGINT stops the node immediately. */
+function nextSignal(): Promise<'SIGTERM' | 'SIGINT'> {
+  return new Promise((resolve) => {
+    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, resolve);
+  });
+}
+
+/** Loads the node's certificates, if it has any. Invalid certificates make startup fail. */
+async function openCertificates(
+  config: NodeConfig,
+  log: Logger,
+): Promise<NodeCertificates | undefined> {
+  const { settings, nodeId: id } = config;
+  if (settings.certs === undefined) return undefined;
+  const host = membersOf(config).find((member) => member.id === id)?.host;
+  const ports = { clock: nodeClock, scheduler: nodeScheduler, log };
+  return NodeCertificates.open(settings.certs, host, ports);
+}
+
+/** Reloads the client authentication rules. If the file is invalid, the old rules stay in effect. */
+function reloadRules(node: QuorateNode, { dir, config }: NodeProcess, log: Logger): void {
+  try {
+    const { rules } = readRules(dir, config);
+    node.useRules(rules);
+    log.info({ count: rules.rules.length }, 'sql: reloaded the client authentication rules');
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    log.error(
+      { error: error.message },
+      'sql: invalid client authentication rules: keeping the previous ones',
+    );
+  }
+}
+
+/** The process-level services that a node uses. */
+interface ProcessServices {
+  readonly certificates: NodeCertificates | undefined;
+  readonly known: SavedMembership;
+  readonly repair: SelfRepair;
+  /** The fault-injecting ports. Set only in a demo. */
+  readonly faulty: FaultyPorts | undefined;
+  readonly onFatal: (error: unknown) => void;
+}
+
+async function openNode(
+  started: NodeProcess,
+  watched: { readonly log: Logger; readonly counters: Counters },
+  surroundings: ProcessServices,
+): Promise<{ readonly node: QuorateNode; readonly sessions: SqlSessionFactory }> {
+  const { certificates, known, repair, onFatal, faulty } = surroundings;
+  await repair.begin();
+  const { config, dir, lockedMs, rules, admission } = started;
+  const { log } = watched;
+  const opened: { node?: QuorateNode; sessions?: SqlSessionFactory } = {};
+  const clock = faulty?.clock(nodeClock) ?? nodeClock;
+  const env = { clock, random: nodeRandom, scheduler: nodeScheduler, ...watched };
+  const peers = config.members.map(({ id, host, peerPort }) => ({
+    id: nodeId(id),
+    host,
+    port: peerPort,
+  }));
+  const { clusterId, host, peerPort: port } = config;
+  const { peerQueuesBytes, blockCacheBytes, writeBufferBytes, memoryBytes, containerBytes } =
+    config.settings;
+  const reception = new NodeJoinHandler({
+    log,
+    config: () => known.config,
+    node: () => opened.node,
+  });
+  const onRemoved = (): void => known.markRemoved();
+  const identity = { self: nodeId(config.nodeId), clusterId, certificates };
+  const network = {
+    ...identity,
+    host,
+    port,
+    peers,
+    reception,
+    onRemoved,
+    queuesBytesMax: peerQueuesBytes,
+  };
+  const stateDir = path.join(dir, 'state');
+  const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
+  const engine = new LevelEngine(stateDir, {
+    ...LEVEL_ENGINE_DEFAULTS,
+    cacheBytes: blockCacheBytes,
+    ...engineSizesOn(diskSpaceOf(dir), { ...LEVEL_ENGINE_DEFAULTS, writeBufferBytes }),
+    afterSync: driveCacheFlush(stateDir),
+  });
+  const usage = watchProcess(dir);
+  const tcp = new TcpNetwork(network, log);
+  const disk = new NodeDisk(path.join(dir, 'raft'));
+  const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
+  const ports: NodePorts = {
+    env,
+    network: faulty?.network(tcp) ?? tcp,
+    sockets: clientSockets(certificates),
+    rules,
+    disk: faulty?.disk(disk) ?? disk,
+    engine,
+    scratch,
+    usage: () => {
+      const used = usage();
+      const repairs = { repairsLastDay: repair.countToday } satisfies DescribedCounters;
+      return { ...used, counters: { ...used.counters, ...repairs } };
+    },
+    networkStatus: () => networkStatusOf(surroundings),
+    makeSessions: (kv, isReady) =>
+      (opened.sessions = new SqlSessionFactory(kv, env, {
+        planner: new Planner(),
+        databases: FIRST_DATABASE_NAMES,
+        isReady,
+        scratch,
+        callRunner: new CallPool(
+          callWorkersOf(memoryBytes ?? containerBytes, heapLimitBytes()),
+          memory,
+          log,
+        ),
+        memory,
+        clientRules: {
+          written: () => writtenRules(dir, config),
+          reload: () => {
+            if (opened.node !== undefined) reloadRules(opened.node, started, log);
+          },
+        },
+        serverSettings: new Map([
+          ['autovacuum', config.settings.autovacuum ? 'on' : 'off'],
+          ['data_directory', dir],
+          ...listenSettings(config),
+          ['ssl', certificates === undefined ? 'off' : 'on'],
+          ['max_connections', String(config.settings.connectionsMax)],
+          ['superuser_reserved_connections', String(RESERVED_CONNECTIONS)],
+          ['port', String(config.sqlPort)],
+        ]),
+      })),
+    aloneSinceMs: lockedMs,
+    admission,
+    saveMembership: (membership) => known.save(membership),
+    onRemoved,
+    isLossAccepted: () => {
+      const isAccepted = consumeLossAcceptance(dir);
+      if (isAccepted) keepDamagedData(dir);
+      return isAccepted;
+    },
+    onFatal,
+  };
+  try {
+    const files = new LevelFiles(new NodeDisk(stateDir), nodeScheduler);
+    await files.check();
+    const node = await QuorateNode.open(config, ports);
+    opened.node = node;
+    files.scrubInBackground(onFatal);
+    return { node, sessions: must(opened.sessions) };
+  } catch (error) {
+    if (repair.scheduleRepair(error)) {
+      // If the node was already assembled, parts of it may be running. Only exiting the process stops them.
+      if (opened.sessions !== undefined) onFatal(error);
+      process.stderr.write(
+        `quorate: ${error.message}; rebuilding the node from the other members\n`,
+      );
+      await engine.close();
+      return openNode({ ...started, admission: undefined }, watched, surroundings);
+    }
+    if (isDiskFailure(error)) onFatal(error);
+    throw error;
+  }
+}
+
+function networkStatusOf({ certificates, known, repair }: ProcessServices): NetworkStatus {
+  const { expiresMs, warning } = certificates?.status ?? {};
+  return {
+    certificatesExpireMs: expiresMs,
+    warnings: [
+      ...networkWarnings(membersOf(known.config), known.config.settings),
+      ...(warning === undefined ? [] : [`certificates: ${warning}`]),
+      ...repair.warnings,
+    ],
+  };
+}
+
+/** Describes a fatal error for the operator, with advice. Only unexpected errors include a stack trace. */
+function describeFatalError(error: unknown, config: NodeConfig, dir: string): string {
+  const damage = error instanceof QuorateError ? damageIn(error) : undefined;
+  if (damage !== undefined) {
+    return membersOf(config).length === 1 ? damage : `${damage}; ${rebuildAdvice(dir)}`;
+  }
+  const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return `node ${config.nodeId} cannot continue: ${isDiskFailure(error) ? error.message : stack}`;
+}
+
+/** Returns the listen addresses as PostgreSQL's `listen_addresses` and `unix_socket_directories` settings. */
+function listenSettings(config: NodeConfig): readonly (readonly [string, string])[] {
+  const addresses = listenAddressesOf(config);
+  const hosts = addresses.flatMap((each) => ('host' in each ? each.host : []));
+  const directories = addresses.flatMap((each) => ('path' in each ? path.dirname(each.path) : []));
+  return [
+    ['listen_addresses', hosts.join(',')],
+    ['unix_socket_directories', directories.join(',')],
+  ];
+}
+
+function isDiskFailure(error: unknown): error is QuorateError {
+  if (error instanceof QuorateError && error.cause instanceof DiskError) return true;
+  return error instanceof DiskError || (error instanceof EngineError && error.code === 'engine_io');
+}
+
+interface PageParts {
+  readonly log: Logger;
+  readonly certificates: NodeCertificates | undefined;
+  readonly answer: CallHandler;
+  readonly stretch: StretchPassword;
+}
+
+function startHttpServer(
+  node: QuorateNode,
+  config: NodeConfig,
+  { log, certificates, answer, stretch }: PageParts,
+): Promise<HttpServer> {
+  const { host, httpPort: port, nodeId: id, settings } = config;
+  const ownMembers = membersOf(config).filter((member) => member.id === id);
+  const names = [host, os.hostname(), ...ownMembers.map((member) => member.host)].map((name) =>
+    name.toLowerCase(),
+  );
+  const pages = new NodePages({
+    log,
+    node,
+    logIn: (client) => logInToMonitor(node.login, client, stretch),
+    isOwnName: (name) => names.includes(name) || certificates?.own.checkHost(name) !== undefined,
+    console: { file: consoleFile, answer },
+    hasCertificates: certificates !== undefined,
+    isNetworkInsecure: settings.isNetworkInsecure,
+  });
+  const refusals = new RefusalLog(log);
+  return serveHttp({ host, port, certificates, refusals }, (request) => pages.answer(request));
+}
+
+/**
+ * Warns if the heap can outgrow its share of `--memory`. The limit is a V8 flag that must be given when the process is
+ * launched.
+ */
+function warnOfHeap({ nodeId: id, settings }: NodeConfig, log: Logger): void {
+  const { memoryBytes } = settings;
+  const limit = heapLimitBytes();
+  if (memoryBytes === undefined || limit <= heapBytesOf(settings)) return;
+  const flags = heapFlags(memoryBytes).join(' ');
+  const what = `the heap may grow to ${formatSize(limit)}, beyond its share of --memory`;
+  log.warn({ heapLimitBytes: limit }, `node: ${what}`);
+  process.stderr.write(`quorate: node ${id}: ${what}; start it with: node ${flags}\n`);
+}

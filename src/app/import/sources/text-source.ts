@@ -1,0 +1,48 @@
+/** A row source for delimited text files, such as CSV and TSV. */
+import type { RowSource } from '../cell.ts';
+import type { Dialect } from './delimited-text.ts';
+import { DelimitedText } from './delimited-text.ts';
+import { describeSeparator, detectSeparator } from './separator.ts';
+import { decodedText, detectEncoding } from './text-encoding.ts';
+
+/** Size of the sample at the start of the file from which the separator is detected. */
+const SAMPLE_CHARS = 256 * 1024;
+
+export interface TextOptions {
+  readonly encoding?: string | undefined;
+  readonly separator?: string | undefined;
+  readonly quotes?: Dialect['quotes'];
+}
+
+export async function openText(file: string, options: TextOptions): Promise<RowSource> {
+  const encoding = await detectEncoding(file, options.encoding);
+  const { sample, isWhole } = await beginningOf(file, encoding);
+  const separator = detectSeparator(sample, isWhole, options);
+  const dialect = { separator: separator.character, quotes: options.quotes };
+  return {
+    description: `${encoding}, ${describeSeparator(separator)}`,
+    separator: separator.character,
+    async *rows() {
+      const isSaid = separator.skippedChars > 0;
+      const text = new DelimitedText(dialect, isSaid ? 2 : 1);
+      let skippedChars = separator.skippedChars;
+      for await (const piece of decodedText(file, encoding)) {
+        yield text.push(piece.slice(skippedChars));
+        skippedChars = Math.max(0, skippedChars - piece.length);
+      }
+      yield text.end();
+    },
+  };
+}
+
+async function beginningOf(
+  file: string,
+  encoding: string,
+): Promise<{ sample: string; isWhole: boolean }> {
+  let sample = '';
+  for await (const piece of decodedText(file, encoding)) {
+    sample += piece;
+    if (sample.length >= SAMPLE_CHARS) return { sample, isWhole: false };
+  }
+  return { sample, isWhole: true };
+}

@@ -1,0 +1,274 @@
+/**
+ * The disk port on one directory of the real file system. The caller must hold the directory lock (directory-lock.ts),
+ * so that no other process uses it.
+ *
+ * Files are created atomically: they are written and synced under a temporary name, then renamed, and then the
+ * directory is synced. Temporary files left by a crash are removed at the next open, and those left by a full disk
+ * immediately. `create` really writes its zeros, because a preallocated file sustains twice the sync rate of one that
+ * still has to allocate blocks.
+ *
+ * `sync` and `writeDurably` block the event loop as long as the disk is fast (sync-mode.ts), because using the thread
+ * pool would cost more. A failed sync is reported and never retried: the kernel may have dropped the dirty pages, and a
+ * second attempt would succeed without writing them.
+ *
+ * On Linux, `open` uses O_DSYNC, so that one system call does the work of a write and an fdatasync, including the flush
+ * of the drive's cache (see open(2)). On other systems that flag guarantees less than libuv's fdatasync (F_FULLFSYNC on
+ * macOS), so two calls are made.
+ */
+import fs from 'node:fs';
+import { promisify } from 'node:util';
+import path from 'node:path';
+import { performance } from 'node:perf_hooks';
+import process from 'node:process';
+import { assert } from '../../../assert.ts';
+import type { Disk, DiskErrorCode, DiskFile } from '../../disk.ts';
+import { DiskError } from '../../disk.ts';
+import { syncDirectory } from './directory-sync.ts';
+import { SyncMode } from './sync-mode.ts';
+
+const TEMPORARY_SUFFIX = '.part';
+const ZEROS = Buffer.alloc(1 << 20);
+const HAS_DSYNC = process.platform === 'linux';
+const OPEN_FLAGS = fs.constants.O_RDWR | (HAS_DSYNC ? fs.constants.O_DSYNC : 0);
+
+const fdatasync = promisify(fs.fdatasync);
+
+export class NodeDisk implements Disk {
+  readonly #directory: string;
+  readonly #platform: typeof process.platform;
+  readonly #mode = new SyncMode(() => performance.eventLoopUtilization());
+
+  /** Creates the directory if necessary, and removes leftover temporary files. */
+  constructor(directory: string, platform = process.platform) {
+    this.#directory = directory;
+    this.#platform = platform;
+    try {
+      fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+      for (const name of fs.readdirSync(directory)) {
+        if (name.endsWith(TEMPORARY_SUFFIX)) fs.rmSync(path.join(directory, name), { force: true });
+      }
+    } catch (error) {
+      throw diskError(`open directory ${directory}`, error);
+    }
+  }
+
+  list(): Promise<string[]> {
+    return attempt('list', async () => {
+      const entries = await fs.promises.readdir(this.#directory, { withFileTypes: true });
+      const files = entries.filter(
+        (entry) => entry.isFile() && !entry.name.endsWith(TEMPORARY_SUFFIX),
+      );
+      return files.map((entry) => entry.name).sort();
+    });
+  }
+
+  open(name: string): Promise<DiskFile> {
+    return attempt(`open ${name}`, async () => {
+      const handle = await fs.promises.open(this.#path(name), OPEN_FLAGS);
+      return new NodeDiskFile(name, { handle, hasDsync: HAS_DSYNC }, this.#mode);
+    });
+  }
+
+  create(name: string, sizeBytes: number): Promise<DiskFile> {
+    return attempt(`create ${name}`, async () => {
+      const handle = await this.#writeAtomically(name, async (file) => {
+        for (let offset = 0; offset < sizeBytes; offset += ZEROS.length) {
+          await writeFully(file, ZEROS.subarray(0, sizeBytes - offset), offset);
+        }
+      });
+      return new NodeDiskFile(name, { handle, hasDsync: false }, this.#mode);
+    });
+  }
+
+  replace(name: string, bytes: Uint8Array): Promise<void> {
+    return attempt(`replace ${name}`, async () => {
+      const handle = await this.#writeAtomically(name, (file) => writeFully(file, bytes, 0));
+      await handle.close();
+    });
+  }
+
+  readAll(name: string): Promise<Buffer | undefined> {
+    return attempt(`read ${name}`, async () => {
+      try {
+        return await fs.promises.readFile(this.#path(name));
+      } catch (error) {
+        if (errnoOf(error) === 'ENOENT') return undefined;
+        throw error;
+      }
+    });
+  }
+
+  rename(from: string, to: string): Promise<void> {
+    return attempt(`rename ${from} to ${to}`, async () => {
+      await fs.promises.rename(this.#path(from), this.#path(to));
+      await this.#syncDirectory(to);
+    });
+  }
+
+  remove(name: string): Promise<void> {
+    return attempt(`remove ${name}`, async () => {
+      await fs.promises.rm(this.#path(name), { force: true });
+      await this.#syncDirectory();
+    });
+  }
+
+  /** Writes a file under a temporary name, syncs it and renames it. Returns the open handle. */
+  async #writeAtomically(
+    name: string,
+    fill: (handle: fs.promises.FileHandle) => Promise<void>,
+  ): Promise<fs.promises.FileHandle> {
+    const passing = this.#path(name) + TEMPORARY_SUFFIX;
+    const handle = await fs.promises.open(passing, 'w+', 0o600);
+    try {
+      await fill(handle);
+      await handle.sync();
+      await fs.promises.rename(passing, this.#path(name));
+      await this.#syncDirectory(name);
+      return handle;
+    } catch (error) {
+      await handle.close();
+      // Free the partial file's disk space. The temporary name is already gone if the rename succeeded.
+      await fs.promises.rm(passing, { force: true }).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  #syncDirectory(newName?: string): Promise<void> {
+    const file = newName === undefined ? undefined : this.#path(newName);
+    return syncDirectory({ directory: this.#directory, file }, this.#platform);
+  }
+
+  #path(name: string): string {
+    assert(/^[\w-][\w.-]*$/.test(name), () => `not a file name: ${name}`);
+    return path.join(this.#directory, name);
+  }
+}
+
+class NodeDiskFile implements DiskFile {
+  readonly name: string;
+  readonly #handle: fs.promises.FileHandle;
+  readonly #hasDsync: boolean;
+  readonly #mode: SyncMode;
+
+  constructor(
+    name: string,
+    file: { handle: fs.promises.FileHandle; hasDsync: boolean },
+    mode: SyncMode,
+  ) {
+    this.name = name;
+    this.#handle = file.handle;
+    this.#hasDsync = file.hasDsync;
+    this.#mode = mode;
+  }
+
+  size(): Promise<number> {
+    return attempt(`size of ${this.name}`, async () => (await this.#handle.stat()).size);
+  }
+
+  async read(offset: number, length: number): Promise<Buffer> {
+    const out = Buffer.allocUnsafeSlow(length);
+    return out.subarray(0, await this.readInto(offset, out));
+  }
+
+  readInto(offset: number, into: Buffer): Promise<number> {
+    return attempt(`read ${this.name}`, async () => {
+      let filled = 0;
+      while (filled < into.length) {
+        const rest = into.length - filled;
+        const { bytesRead } = await this.#handle.read(into, filled, rest, offset + filled);
+        if (bytesRead === 0) break;
+        filled += bytesRead;
+      }
+      return filled;
+    });
+  }
+
+  #write(offset: number, bytes: Uint8Array): void {
+    try {
+      let written = 0;
+      while (written < bytes.length) {
+        written += fs.writeSync(
+          this.#handle.fd,
+          bytes,
+          written,
+          bytes.length - written,
+          offset + written,
+        );
+      }
+    } catch (error) {
+      throw diskError(`write ${this.name}`, error);
+    }
+  }
+
+  sync(): Promise<void> {
+    return attempt(`sync ${this.name}`, () => this.#sync());
+  }
+
+  #sync(): Promise<void> {
+    if (!this.#mode.next()) return fdatasync(this.#handle.fd);
+    this.#timed(() => fs.fdatasyncSync(this.#handle.fd));
+    return Promise.resolve();
+  }
+
+  writeDurably(offset: number, bytes: Uint8Array): Promise<void> {
+    return attempt(`write and sync ${this.name}`, () => this.#writeDurably(offset, bytes));
+  }
+
+  #writeDurably(offset: number, bytes: Uint8Array): Promise<void> {
+    if (!this.#hasDsync) {
+      this.#write(offset, bytes);
+      return this.#sync();
+    }
+    if (!this.#mode.next()) return writeFully(this.#handle, bytes, offset);
+    this.#timed(() => this.#write(offset, bytes));
+    return Promise.resolve();
+  }
+
+  #timed(sync: () => void): void {
+    const startMs = performance.now();
+    sync();
+    this.#mode.note(performance.now() - startMs);
+  }
+
+  close(): Promise<void> {
+    return attempt(`close ${this.name}`, () => this.#handle.close());
+  }
+}
+
+async function writeFully(
+  handle: fs.promises.FileHandle,
+  bytes: Uint8Array,
+  at: number,
+): Promise<void> {
+  let written = 0;
+  while (written < bytes.length) {
+    const result = await handle.write(bytes, written, bytes.length - written, at + written);
+    written += result.bytesWritten;
+  }
+}
+
+async function attempt<T>(what: string, action: () => Promise<T>): Promise<T> {
+  try {
+    return await action();
+  } catch (error) {
+    throw diskError(what, error);
+  }
+}
+
+const CODES: Readonly<Record<string, DiskErrorCode>> = {
+  ENOENT: 'disk_missing',
+  ENOSPC: 'disk_full',
+  EDQUOT: 'disk_full',
+};
+
+function diskError(what: string, error: unknown): unknown {
+  const errno = errnoOf(error);
+  // Pass through errors that do not come from the file system, such as an existing `DiskError` or a bug.
+  if (errno === undefined || error instanceof DiskError) return error;
+  return new DiskError(CODES[errno] ?? 'disk_io', `cannot ${what}: ${errno}`, {}, error);
+}
+
+function errnoOf(error: unknown): string | undefined {
+  const code = (error as { code?: unknown } | null | undefined)?.code;
+  return typeof code === 'string' && /^E[A-Z0-9]+$/.test(code) ? code : undefined;
+}

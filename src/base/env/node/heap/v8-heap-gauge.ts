@@ -1,0 +1,69 @@
+/**
+ * The heap gauge of a real process. V8 reports live objects and garbage as one number, so when that number is near the
+ * limit, the gauge forces a collection and measures again. V8's own collections run much earlier, so this happens only
+ * when the heap really is filling up.
+ */
+import { performance } from 'node:perf_hooks';
+import v8 from 'node:v8';
+import type { HeapGauge } from '../../../heap-gauge.ts';
+import { collector } from './collector.ts';
+
+/** Thresholds as fractions of the limit. The gap between the two prevents back-to-back forced collections. */
+interface Thresholds {
+  readonly collectAbove: number;
+  readonly refuseAbove: number;
+}
+
+const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: 0.72 };
+/** V8 may terminate the process when several collections in a row leave the heap more than 80 % full. */
+const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
+/** The heap counts as exhausted for this long, so that every statement that is filling it notices. */
+const EXHAUSTED_MS = 20;
+
+export interface HeapLimits {
+  /** The limit for V8's old space. */
+  readonly heapBytes: number;
+  /** The limit for the old space and the buffers outside the heap together. */
+  readonly totalBytes: number;
+}
+
+export class V8HeapGauge implements HeapGauge {
+  readonly #limits: HeapLimits;
+  #collect: (() => void) | undefined;
+  #exhaustedUntilMs = 0;
+
+  constructor(limits: HeapLimits) {
+    this.#limits = limits;
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    const isPossible = bytes <= this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove;
+    return isPossible && this.#fits(bytes, FOR_ALLOCATIONS);
+  }
+
+  isExhausted(): boolean {
+    if (performance.now() < this.#exhaustedUntilMs) return true;
+    if (this.#fits(0, FOR_RUNNING)) return false;
+    this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
+    return true;
+  }
+
+  #fits(bytes: number, { collectAbove, refuseAbove }: Thresholds): boolean {
+    if (this.#fractionWith(bytes) <= collectAbove) return true;
+    this.#collect ??= garbageCollector();
+    this.#collect();
+    return this.#fractionWith(bytes) <= refuseAbove;
+  }
+
+  #fractionWith(bytes: number): number {
+    const { used_heap_size: used, external_memory: external } = v8.getHeapStatistics();
+    const { heapBytes, totalBytes } = this.#limits;
+    return Math.max((used + bytes) / heapBytes, (used + external + bytes) / totalBytes);
+  }
+}
+
+function garbageCollector(): () => void {
+  // Free buffers during the collection itself, so that they are no longer counted right after it.
+  v8.setFlagsFromString('--no-concurrent-array-buffer-sweeping');
+  return collector();
+}

@@ -1,0 +1,293 @@
+/**
+ * The real sockets for SQL clients, over TCP or Unix sockets. Nagle's algorithm is disabled, all sockets use the same
+ * high-water mark, and an error is reported as a close.
+ */
+import dns from 'node:dns/promises';
+import fs from 'node:fs/promises';
+import net from 'node:net';
+import os from 'node:os';
+import { must } from '../../../assert.ts';
+import { QuorateError } from '../../../errors.ts';
+import type { Encryption, Listener, SocketHandlers, Sockets, StreamSocket } from '../../sockets.ts';
+import { SERVER_OPTIONS, withSharedReads } from './shared-reads.ts';
+import type { ServerCertificates } from './tls-upgrade.ts';
+import { beginTls, encryptionOf } from './tls-upgrade.ts';
+
+const HIGH_WATER_BYTES = 256 * 1024;
+const BACKLOG = 511;
+/** After `end`, how long the client may take to read the remaining output. */
+const FLUSH_TIMEOUT_MS = 60_000;
+/** After the output is flushed, how long the client may keep its side of the connection open. */
+const PEER_END_MAX_MS = 10_000;
+/**
+ * TCP keepalive probes start after this much idle time. Node.js then sends ten probes, one per second, which is not
+ * configurable.
+ */
+const KEEPALIVE_IDLE_MS = 60_000;
+
+class TcpSocket implements StreamSocket {
+  /** The TCP socket, replaced by the TLS socket on top of it once encryption starts. */
+  #socket: net.Socket;
+  readonly #certificates: ServerCertificates | undefined;
+  #handlers: SocketHandlers | undefined;
+  /** Detaches the handlers from the current socket. */
+  #release: () => void = () => undefined;
+  #isShakingHands = false;
+  readonly address: string | undefined;
+  readonly remote: string | undefined;
+  readonly local: string | undefined;
+
+  constructor(socket: net.Socket, certificates: ServerCertificates | undefined) {
+    this.#socket = socket;
+    this.#certificates = certificates;
+    this.address = unmapIpv4(socket.remoteAddress);
+    this.remote = withPort(this.address, socket.remotePort);
+    this.local = withPort(unmapIpv4(socket.localAddress), socket.localPort);
+  }
+
+  write(bytes: Uint8Array): boolean {
+    if (this.#socket.destroyed || this.#socket.writableEnded) return true;
+    return this.#socket.write(bytes);
+  }
+
+  bufferedBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  end(): void {
+    const socket = this.#socket;
+    // No data can be sent during an unfinished TLS handshake, so there is nothing to flush.
+    if (this.#isShakingHands) {
+      socket.destroy();
+      return;
+    }
+    let timeouts = setTimeout(() => socket.destroy(), FLUSH_TIMEOUT_MS).unref();
+    socket.once('close', () => clearTimeout(timeouts));
+    socket.end(() => {
+      clearTimeout(timeouts);
+      if (socket.destroyed) return;
+      timeouts = setTimeout(() => socket.destroy(), PEER_END_MAX_MS).unref();
+    });
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  setHandlers(handlers: SocketHandlers): void {
+    this.#handlers = handlers;
+    const socket = this.#socket;
+    const listeners = {
+      data: (bytes: Buffer) => handlers.onData(bytes),
+      drain: () => handlers.onDrain(),
+      end: () => handlers.onEnd(),
+      close: () => handlers.onClose(),
+    };
+    for (const [event, listener] of Object.entries(listeners)) socket.on(event, listener);
+    this.#release = () => {
+      for (const [event, listener] of Object.entries(listeners)) socket.off(event, listener);
+    };
+    // Errors on a client's socket need no handling, because a 'close' event follows.
+    socket.on('error', () => undefined);
+  }
+
+  get canEncrypt(): boolean {
+    return this.#certificates !== undefined && this.address !== undefined;
+  }
+
+  encrypt(received: Uint8Array): Promise<Encryption> {
+    const { forClients, own } = must(this.#certificates, 'TLS requires certificates');
+    if (this.#socket.destroyed) {
+      return Promise.reject(new QuorateError('tls_failed', 'the client disconnected'));
+    }
+    this.#release();
+    const socket = beginTls(this.#socket, received, forClients);
+    this.#socket = socket;
+    this.#isShakingHands = true;
+    return new Promise((resolve, reject) => {
+      let cause: (Error & { reason?: string }) | undefined;
+      socket.once('error', (error: Error) => (cause = error));
+      socket.once('secure', () => {
+        this.#isShakingHands = false;
+        resolve(encryptionOf(socket, own));
+      });
+      socket.once('close', () => {
+        const why = cause?.reason ?? cause?.message ?? 'the client disconnected';
+        reject(new QuorateError('tls_failed', why, {}, cause));
+      });
+      if (this.#handlers !== undefined) this.setHandlers(this.#handlers);
+    });
+  }
+}
+
+/** Creates the socket port for SQL clients. With `certificates`, clients can request TLS. */
+export function clientSockets(certificates?: ServerCertificates): Sockets {
+  const accepting = (onSocket: OnSocket) => (accepted: net.Socket) =>
+    onSocket(new TcpSocket(accepted, certificates));
+  return {
+    ownNetworks: () =>
+      Object.values(os.networkInterfaces()).flatMap(
+        (all) => all?.flatMap(({ cidr }) => cidr ?? []) ?? [],
+      ),
+
+    async listen(address, onSocket) {
+      if ('path' in address) return listenAtPath(address.path, accepting(onSocket));
+      const { host, port } = address;
+      return listenAt(await addressesOf(host), port, accepting(onSocket));
+    },
+  };
+}
+
+type OnAccepted = (socket: net.Socket) => void;
+type OnSocket = (socket: StreamSocket) => void;
+
+/**
+ * Resolves a host to the addresses to listen on. Some may be unavailable on this machine, such as `::1` with IPv6
+ * disabled.
+ */
+async function addressesOf(host: string): Promise<readonly (string | undefined)[]> {
+  // Without an address, Node.js listens on all interfaces.
+  if (host === '*') return [undefined];
+  if (net.isIP(host) !== 0) return [host];
+  try {
+    const found = await dns.lookup(host, { all: true });
+    return [...new Set(found.map(({ address }) => address))];
+  } catch (cause) {
+    throw new QuorateError('listen_failed', `could not resolve host name ${host}`, {}, cause);
+  }
+}
+
+async function listenAt(
+  hosts: readonly (string | undefined)[],
+  port: number,
+  onAccepted: OnAccepted,
+): Promise<Listener> {
+  const listeners: Listener[] = [];
+  let missing: unknown;
+  for (const host of hosts) {
+    try {
+      const { server, close } = newServer(onAccepted);
+      await begin(server, { host, port, exclusive: true, backlog: BACKLOG });
+      listeners.push({ port: portOf(server), close });
+    } catch (cause) {
+      const { code } = cause as NodeJS.ErrnoException;
+      missing = listenError(cause, `port ${port} on ${host ?? '*'}`, `${host ?? '*'}:${port}`);
+      if (code === 'EADDRNOTAVAIL' || code === 'EAFNOSUPPORT') continue;
+      for (const each of listeners) await each.close();
+      throw missing;
+    }
+  }
+  const [first] = listeners;
+  if (first === undefined) throw missing;
+  const close = async (): Promise<void> => {
+    for (const each of listeners) await each.close();
+  };
+  return { port: first.port, close };
+}
+
+/**
+ * Listens on a Unix socket. Every local user may connect, as with a loopback address, unless the directory's
+ * permissions prevent it.
+ */
+async function listenAtPath(path: string, onAccepted: OnAccepted): Promise<Listener> {
+  const { server, close } = newServer(onAccepted);
+  const options = { path, backlog: BACKLOG, readableAll: true, writableAll: true };
+  try {
+    await begin(server, options).catch(async (error: unknown) => {
+      // A killed process leaves its socket file behind. Remove the file if nothing is listening on it.
+      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE' || (await isListening(path)))
+        throw error;
+      await fs.rm(path);
+      await begin(server, options);
+    });
+  } catch (cause) {
+    throw listenError(cause, path, path);
+  }
+  return { port: 0, close };
+}
+
+function newServer(onAccepted: OnAccepted): { server: net.Server; close: () => Promise<void> } {
+  const sockets = new Set<net.Socket>();
+  const server = net.createServer(
+    {
+      ...SERVER_OPTIONS,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEPALIVE_IDLE_MS,
+      highWaterMark: HIGH_WATER_BYTES,
+      allowHalfOpen: true,
+    },
+    (accepted) => {
+      // The client has already disconnected, so its address is no longer available.
+      if (accepted.remoteAddress === undefined && typeof server.address() !== 'string') {
+        accepted.destroy();
+        return;
+      }
+      const socket = withSharedReads(accepted, HIGH_WATER_BYTES);
+      sockets.add(socket);
+      socket.once('close', () => sockets.delete(socket));
+      onAccepted(socket);
+    },
+  );
+  return { server, close: () => closeServer(server, sockets) };
+}
+
+function begin(server: net.Server, options: net.ListenOptions): Promise<void> {
+  return new Promise((resolve, reject) => {
+    server.once('error', reject);
+    server.listen(options, () => {
+      server.off('error', reject);
+      resolve();
+    });
+  });
+}
+
+function portOf(server: net.Server): number {
+  const address = server.address();
+  return typeof address === 'object' && address !== null ? address.port : 0;
+}
+
+function isListening(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = net.connect(path);
+    socket.once('connect', () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.once('error', () => resolve(false));
+  });
+}
+
+function listenError(cause: unknown, what: string, where: string): QuorateError {
+  const { code = '' } = cause as NodeJS.ErrnoException;
+  const isTaken = code === 'EADDRINUSE';
+  const message = isTaken ? `${what} is taken` : `cannot listen on ${where} (${code})`;
+  return new QuorateError(isTaken ? 'port_taken' : 'listen_failed', message, {}, cause);
+}
+
+/**
+ * Stops listening. Open sockets are not destroyed, so they can flush their last output, but they no longer keep the
+ * process alive.
+ */
+function closeServer(server: net.Server, sockets: ReadonlySet<net.Socket>): Promise<void> {
+  server.close();
+  for (const socket of sockets) socket.unref();
+  return Promise.resolve();
+}
+
+/** Converts an IPv4-mapped IPv6 address to plain IPv4. */
+function unmapIpv4(address: string | undefined): string | undefined {
+  return address?.replace(/^::ffff:(?=\d+\.)/, '');
+}
+
+function withPort(address: string | undefined, port: number | undefined): string | undefined {
+  return address === undefined ? undefined : `${address}:${port ?? 0}`;
+}

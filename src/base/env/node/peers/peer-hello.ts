@@ -1,0 +1,127 @@
+/**
+ * The handshake of peer connections, sent as lines of text in one frame. The dialing node sends a hello that states its
+ * own id and the id it wants to reach. A node that rejects the other sends the reason before closing the connection, so
+ * that both logs contain it. Older releases send fewer fields in their hello and do not read a refusal.
+ */
+import type { NodeId } from '../../../ids.ts';
+import { withLength } from './frame-splitter.ts';
+
+/**
+ * The version of the whole protocol between nodes, including range snapshots. Increase it with every change that a node
+ * of the previous release would misread. Nodes reject peers with an incompatible version.
+ */
+export const PROTOCOL = 3;
+/**
+ * The version announced as long as the cluster's membership has never changed, so that older releases can still
+ * participate.
+ */
+export const FIXED_MEMBERS_PROTOCOL = 2;
+export const HELLO_BYTES_MAX = 1024;
+
+const MAGIC = /^quorate(\d+)$/;
+const ID = /^\d{1,9}$/;
+const REFUSAL = 'refused';
+/** Unprintable characters in a peer's text are replaced, because that text ends up in the log. */
+const UNPRINTABLE = /\p{C}/gu;
+
+export interface Hello {
+  readonly protocol: number;
+  readonly clusterId: string;
+  /** The sender's node id as written, which may not be that of a member. */
+  readonly from: string;
+  /** The node id that the sender wants to reach. Undefined for older releases, which do not send it. */
+  readonly to: string | undefined;
+  /** The sender's `Introduction` text, or an empty string. */
+  readonly introduction: string;
+  /** The newest protocol version that the sender supports. */
+  readonly newest: number;
+}
+
+export function encodeHello(of: {
+  readonly protocol: number;
+  readonly clusterId: string;
+  readonly from: NodeId;
+  readonly to: NodeId;
+  readonly introduction: string;
+}): Buffer {
+  const { protocol, clusterId, from, to, introduction } = of;
+  const lines = [`quorate${protocol}`, clusterId, from, to, introduction, PROTOCOL];
+  return withLength(Buffer.from(lines.join('\n')));
+}
+
+/** Decodes a hello. Returns undefined if the frame is not one. */
+export function decodeHello(frame: Buffer): Hello | undefined {
+  const [magic = '', clusterId = '', from = '', to, introduction = '', known = ''] = linesOf(frame);
+  const protocol = Number(MAGIC.exec(magic)?.[1] ?? 0);
+  if (protocol === 0 || !ID.test(from)) return undefined;
+  const newest = ID.test(known) ? Number(known) : protocol;
+  return { protocol, clusterId, from, to, introduction, newest };
+}
+
+/**
+ * Validates a hello. Returns the reason for rejecting the peer, worded to make sense in both nodes' logs, or undefined
+ * to accept it.
+ */
+export function helloProblem(
+  { protocol, newest, clusterId, from, to }: Hello,
+  own: {
+    /** The protocol version that this node currently speaks. */
+    readonly protocol: number;
+    readonly self: NodeId;
+    readonly clusterId: string;
+    readonly members: readonly NodeId[];
+    readonly isStruckOff: (id: number) => boolean;
+  },
+): string | undefined {
+  const self = String(own.self);
+  const advice = 'check the addresses in --init-nodes';
+  if (clusterId !== own.clusterId) {
+    return `node ${from} belongs to cluster "${clusterId}", but node ${self} belongs to "${own.clusterId}": ${advice}`;
+  }
+  if (to !== undefined && to !== self) {
+    return `node ${from} connected to node ${self} instead of node ${to}: ${advice}`;
+  }
+  if (from === self) return `two nodes claim to be node ${self}: give each node its own --id`;
+  if (own.isStruckOff(Number(from))) return removedNodeReason(from);
+  if (!own.members.some((id) => String(id) === from)) {
+    const cause =
+      protocol === PROTOCOL
+        ? `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join`
+        : 'all nodes need the same --init-nodes';
+    return `node ${from} is not a member known to node ${self}: ${cause}`;
+  }
+  const isKnown = protocol >= FIXED_MEMBERS_PROTOCOL && protocol <= PROTOCOL;
+  if (isKnown && newest >= own.protocol) return undefined;
+  if (isKnown) {
+    return `node ${from} runs a version that does not support membership changes: upgrade it to the version of node ${self}`;
+  }
+  const which = protocol > PROTOCOL ? 'a newer' : 'an older';
+  return (
+    `node ${from} runs ${which} version than node ${self}: ` +
+    'stop all nodes, then start them all with the same version'
+  );
+}
+
+/**
+ * Returns the refusal for a node that was removed from the cluster. It is the only refusal that makes the rejected node
+ * shut down. That node compares the text, so the text is part of the peer protocol and must not change.
+ */
+export function removedNodeReason(id: NodeId | string): string {
+  return `node ${id} has been struck off: it is no member of the cluster any more`;
+}
+
+export function encodeRefusal(reason: string): Buffer {
+  const bytes = Buffer.from(`${REFUSAL}\n${reason}`).subarray(0, HELLO_BYTES_MAX);
+  return withLength(bytes);
+}
+
+/** Returns the reason in a refusal, or undefined if the frame is not a refusal. */
+export function decodeRefusal(frame: Buffer): string | undefined {
+  const [magic, reason] = linesOf(frame);
+  return magic === REFUSAL ? reason : undefined;
+}
+
+function linesOf(frame: Buffer): string[] {
+  const lines = frame.toString('utf8').split('\n');
+  return lines.map((line) => line.replace(UNPRINTABLE, '?'));
+}

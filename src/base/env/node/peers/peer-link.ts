@@ -1,0 +1,180 @@
+/**
+ * The outgoing connection to one peer, on which this node sends its frames. It reconnects with exponential backoff
+ * whenever it is lost.
+ */
+import net from 'node:net';
+import { performance } from 'node:perf_hooks';
+import type tls from 'node:tls';
+import type { NodeId } from '../../../ids.ts';
+import { FrameSplitter, withLength } from './frame-splitter.ts';
+import { HELLO_BYTES_MAX, decodeRefusal, encodeHello, encodeRefusal } from './peer-hello.ts';
+import type { PeerCertificates } from './peer-tls.ts';
+import { certificateProblem, connectSecurely } from './peer-tls.ts';
+import type { RefusalLog } from '../net/refusal-log.ts';
+
+export interface PeerAddress {
+  readonly id: NodeId;
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface LinkOptions {
+  readonly self: NodeId;
+  readonly clusterId: string;
+  /** If set, connections use mutual TLS, and only nodes with a valid certificate are accepted. */
+  readonly certificates: PeerCertificates | undefined;
+}
+
+/**
+ * A frame up to this size is copied into one buffer with its header, because writing one buffer takes half as long as
+ * writing two.
+ */
+const COPY_BYTES_MAX = 64 * 1024;
+const RECONNECT_MIN_MS = 50;
+const RECONNECT_MAX_MS = 500;
+/** A connection that lasted this long counts as healthy, and resets the reconnect backoff. */
+const STEADY_MS = 1000;
+const HANDSHAKE_MAX_MS = 5000;
+
+/** The services and callbacks that the network provides to a link. */
+interface LinkHost {
+  readonly refusals: RefusalLog;
+  readonly protocol: () => number;
+  readonly introduction: () => string;
+  readonly onChange: () => void;
+  readonly onRefused: (reason: string) => void;
+}
+
+export class PeerLink {
+  readonly #peer: PeerAddress;
+  readonly #options: LinkOptions;
+  readonly #host: LinkHost;
+  #socket: net.Socket | undefined;
+  #isUp = false;
+  #isClosed = false;
+  #upSinceMs = 0;
+  #delayMs = RECONNECT_MIN_MS;
+
+  constructor(peer: PeerAddress, options: LinkOptions, host: LinkHost) {
+    this.#peer = peer;
+    this.#options = options;
+    this.#host = host;
+  }
+
+  get isUp(): boolean {
+    return this.#isUp;
+  }
+
+  connect(): void {
+    if (this.#isClosed) return;
+    const { host, port } = this.#peer;
+    const { certificates } = this.#options;
+    if (certificates === undefined) {
+      const socket = net.connect({ host, port, noDelay: true, keepAlive: true });
+      socket.on('connect', () => this.#onConnected(socket));
+      this.#watch(socket);
+    } else {
+      const socket = connectSecurely(certificates, { host, port });
+      socket.setTimeout(HANDSHAKE_MAX_MS, () => socket.destroy());
+      socket.on('secureConnect', () => this.#onSecure(socket));
+      this.#watch(socket);
+    }
+  }
+
+  #watch(socket: net.Socket): void {
+    this.#socket = socket;
+    // The only message that a peer ever sends back on this connection is a refusal.
+    const splitter = new FrameSplitter();
+    socket.on('data', (chunk: Buffer) => {
+      splitter.push(chunk);
+      const answer = splitter.next(HELLO_BYTES_MAX);
+      if (answer === undefined) return;
+      const reason = answer === 'bad' ? undefined : decodeRefusal(answer);
+      socket.destroy();
+      if (reason === undefined) return;
+      this.#logRefusal(`refused by ${this.#name}: ${reason}`);
+      this.#host.onRefused(reason);
+    });
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
+        this.#logRefusal(`${this.#name} does not use TLS: start it with --certs DIR`);
+      } else if (error.code?.startsWith('ERR_SSL_') === true) {
+        this.#logRefusal(`TLS handshake with ${this.#name} failed: ${error.code}`);
+      }
+    });
+    socket.on('close', () => this.#onClose());
+  }
+
+  #onSecure(socket: tls.TLSSocket): void {
+    const { id, host } = this.#peer;
+    const problem = certificateProblem(socket, {
+      other: `node ${id}`,
+      self: `node ${this.#options.self}`,
+      host,
+    });
+    if (problem === undefined) {
+      socket.setTimeout(0);
+      this.#onConnected(socket);
+      return;
+    }
+    this.#logRefusal(`refused ${this.#name}: ${problem}`);
+    socket.end(encodeRefusal(problem));
+  }
+
+  #onConnected(socket: net.Socket): void {
+    const { self: from, clusterId } = this.#options;
+    this.#isUp = true;
+    this.#upSinceMs = performance.now();
+    const introduction = this.#host.introduction();
+    const protocol = this.#host.protocol();
+    socket.write(encodeHello({ protocol, clusterId, from, to: this.#peer.id, introduction }));
+    this.#host.onChange();
+  }
+
+  get #name(): string {
+    const { id, host, port } = this.#peer;
+    return `node ${id} at ${host}:${port}`;
+  }
+
+  #logRefusal(text: string): void {
+    this.#host.refusals.report(`to node ${this.#peer.id}`, text);
+  }
+
+  /** Sends a frame, or drops it if the link is down or more than `queueBytesMax` bytes are already queued. */
+  send(frame: Uint8Array, queueBytesMax: number): void {
+    const socket = this.#socket;
+    if (!this.#isUp || socket === undefined) return;
+    if (socket.writableLength > queueBytesMax) return;
+    if (frame.length <= COPY_BYTES_MAX) {
+      socket.write(withLength(frame));
+      return;
+    }
+    const header = Buffer.allocUnsafe(4);
+    header.writeUInt32BE(frame.length);
+    socket.cork();
+    socket.write(header);
+    socket.write(frame);
+    socket.uncork();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#socket?.destroy();
+  }
+
+  #onClose(): void {
+    const wasUp = this.#isUp;
+    this.#isUp = false;
+    if (wasUp) {
+      if (performance.now() - this.#upSinceMs >= STEADY_MS) {
+        this.#delayMs = RECONNECT_MIN_MS;
+        this.#host.refusals.forget(`to node ${this.#peer.id}`);
+      }
+      this.#host.onChange();
+    }
+    if (this.#isClosed) return;
+    const delayMs = this.#delayMs * (0.5 + Math.random() / 2);
+    setTimeout(() => this.connect(), delayMs).unref();
+    this.#delayMs = Math.min(this.#delayMs * 2, RECONNECT_MAX_MS);
+  }
+}

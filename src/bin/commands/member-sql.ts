@@ -1,0 +1,89 @@
+/**
+ * Runs SQL statements about cluster membership on whichever node responds. Failover is needed because a node exits when
+ * it is decommissioned.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { QueryResult, WireClient } from '../../app/client/wire-client.ts';
+import { must } from '../../base/assert.ts';
+import { ConfigError } from '../../app/node/config.ts';
+import { connectTo, describeError } from './client-connection.ts';
+
+interface MemberStatus {
+  readonly replicas: number;
+  /**
+   * For a dead node, `isLeaving` and `isStaying` are both false: its state does not show whether it is being
+   * decommissioned.
+   */
+  readonly isLeaving: boolean;
+  readonly isStaying: boolean;
+}
+
+/** SQLSTATEs of transient errors, after which a retry or another node may succeed. */
+const TRANSIENT_CODES: readonly unknown[] = ['40001', '40003', '57P01', '57P03', '58000'];
+const ATTEMPTS_MAX = 10;
+const ATTEMPT_MS = 300;
+const STALL_REASONS_MAX = 5;
+
+export class MemberSql {
+  readonly #urls: () => readonly string[];
+  #client: WireClient | undefined;
+
+  constructor(urls: () => readonly string[]) {
+    this.#urls = urls;
+  }
+
+  /** Runs a statement with retries and failover, so it may execute more than once. Throws `ConfigError` on failure. */
+  async queryWithRetries(text: string): Promise<QueryResult> {
+    for (let attempt = 0; ; attempt++) {
+      const urls = this.#urls();
+      const url = urls[attempt % urls.length];
+      if (url === undefined)
+        throw new ConfigError('no member remains in the data directory: specify one with --url');
+      try {
+        this.#client ??= await connectTo(url);
+        return must((await this.#client.query(text))[0]);
+      } catch (error) {
+        this.close();
+        const { severity, code } = error as { severity?: string; code?: string };
+        const isFinal = severity !== undefined && !TRANSIENT_CODES.includes(code);
+        if (isFinal || attempt === ATTEMPTS_MAX) {
+          throw error instanceof ConfigError ? error : new ConfigError(describeError(error));
+        }
+      }
+      await sleep(ATTEMPT_MS);
+    }
+  }
+
+  /** Returns the node's row of `SHOW NODES`, or undefined if it is not a member. */
+  async node(id: number): Promise<MemberStatus | undefined> {
+    const { columns, rows } = await this.queryWithRetries('SHOW NODES');
+    const row = rows.find(([first]) => first === String(id));
+    if (row === undefined) return undefined;
+    const state = row[columns.indexOf('state')];
+    const replicas = Number(row[columns.indexOf('replicas')]);
+    return { replicas, isLeaving: state === 'leaving', isStaying: state === 'active' };
+  }
+
+  /** Returns the distinct reasons that `SHOW RANGES` gives for ranges that make no progress. */
+  async stallReasons(): Promise<readonly string[]> {
+    try {
+      const { columns, rows } = await this.queryWithRetries('SHOW RANGES');
+      const whys = new Map<string, string>();
+      for (const row of rows) {
+        const why = row[columns.indexOf('why')];
+        if (typeof why !== 'string' || whys.has(why)) continue;
+        const [id, start, end] = row;
+        whys.set(why, id === null ? `keys [${start}, ${end}): ${why}` : `range ${id}: ${why}`);
+      }
+      return [...whys.values()].slice(0, STALL_REASONS_MAX);
+    } catch (error) {
+      if (error instanceof ConfigError) return [error.message];
+      throw error;
+    }
+  }
+
+  close(): void {
+    this.#client?.destroy();
+    this.#client = undefined;
+  }
+}
