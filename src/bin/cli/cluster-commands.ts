@@ -14,7 +14,7 @@ export const INIT: CommandDefinition = command({
     'Start all founding members with the same `--join` list, then run this command once, on one of their hosts.',
   examples: ['init --data /var/lib/quorate'],
   flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../../app/host/join/join.ts')).runInit(flags.data),
+  run: async ({ flags }) => (await import('../commands/init.ts')).runInit(flags.data),
 });
 
 export const DRAIN: CommandDefinition = command({
@@ -35,7 +35,7 @@ export const REBUILD: CommandDefinition = command({
     'directory, and the node is rebuilt at its next start.',
   examples: ['rebuild --data /var/lib/quorate'],
   flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../../app/host/recovery/rebuild.ts')).runRebuild(flags.data),
+  run: async ({ flags }) => (await import('../commands/rebuild.ts')).runRebuild(flags.data),
 });
 
 export const ACCEPT_LOSS: CommandDefinition = command({

@@ -1,16 +1,13 @@
 /**
  * `quorate accept-loss` tells a waiting node that the members it waits for are permanently lost (ADR 0018). The node
- * then continues with the remaining data, and anything that only those members had is lost. The command signals the
- * node through a file in its directory.
+ * then continues with the remaining data, and anything that only those members had is lost.
  */
-import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { queryStatus } from '../../app/admin/query-node.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { readConfig } from '../../app/host/directory/node-file.ts';
-
-const FILE = 'accept-loss';
+import { makeRequest } from '../../app/host/directory/operator-requests.ts';
 
 export async function runAcceptLoss(dataDir: string): Promise<number> {
   const dir = path.resolve(dataDir);
@@ -25,15 +22,7 @@ export async function runAcceptLoss(dataDir: string): Promise<number> {
   }
   if (status.waitsFor === undefined)
     throw new ConfigError(`node ${nodeId} is not waiting for any member`);
-  fs.writeFileSync(path.join(dir, FILE), '');
+  makeRequest(dir, 'accept-loss');
   process.stdout.write(`quorate: node ${nodeId} will continue with the remaining data\n`);
   return 0;
-}
-
-/** Returns whether the operator has run `quorate accept-loss`, and consumes the signal. */
-export function consumeLossAcceptance(dir: string): boolean {
-  const file = path.join(dir, FILE);
-  if (!fs.existsSync(file)) return false;
-  fs.rmSync(file);
-  return true;
 }

@@ -1,7 +1,6 @@
 /**
  * `quorate drain`: gracefully shuts down the node that runs on a directory, and waits until it has exited. Clients
- * finish their open transactions, and the node transfers its leaderships. The request is a file in the directory
- * instead of a signal, because a process id is not valid outside the node's container.
+ * finish their open transactions, and the node transfers its leaderships.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -9,8 +8,8 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError, decodeConfig } from '../../app/node/config.ts';
 import { isLocked } from '../../app/host/directory/directory-lock.ts';
+import { makeRequest } from '../../app/host/directory/operator-requests.ts';
 
-const FILE = 'drain';
 const POLL_MS = 100;
 
 export async function runDrain(dataDir: string): Promise<number> {
@@ -19,19 +18,11 @@ export async function runDrain(dataDir: string): Promise<number> {
   if (!fs.existsSync(file)) throw new ConfigError(`${dir} is not the data directory of a node`);
   const { nodeId } = decodeConfig(fs.readFileSync(file, 'utf8'), file);
   if (!(await isLocked(dir))) throw new ConfigError(`node ${nodeId} is not running`);
-  fs.writeFileSync(path.join(dir, FILE), '');
+  makeRequest(dir, 'drain');
   process.stdout.write(
     `quorate: node ${nodeId} is waiting for its open transactions to finish ...\n`,
   );
   while (await isLocked(dir)) await sleep(POLL_MS);
   process.stdout.write(`quorate: node ${nodeId} has stopped\n`);
   return 0;
-}
-
-/** Resolves when a drain is requested. A request left over from an earlier process is ignored. */
-export async function waitForDrainRequest(dir: string): Promise<void> {
-  const file = path.join(dir, FILE);
-  fs.rmSync(file, { force: true });
-  while (!fs.existsSync(file)) await sleep(POLL_MS, undefined, { ref: false });
-  fs.rmSync(file);
 }

@@ -7,7 +7,6 @@
  * then or later, is added as a new member (query-members.ts).
  */
 import { randomUUID } from 'node:crypto';
-import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -30,15 +29,11 @@ import { tryJoin } from './query-members.ts';
 import { makeDataDirectory } from '../directory/data-directory.ts';
 import { lockDirectory } from '../directory/directory-lock.ts';
 import { checkPort, portProblem } from './free-port.ts';
-import { readConfig } from '../directory/node-file.ts';
+import { isRequested, takeRequest } from '../directory/operator-requests.ts';
 import { hasData } from '../recovery/rebuild.ts';
 
-/** The file that `quorate init` creates in the directory of a waiting node. */
-const FILE = 'init';
 const POLL_MS = 200;
-/** How many polls `quorate init` waits for the node to save its configuration after it has consumed the `init` file. */
-const BOOTSTRAP_POLLS = 25;
-/** Number of polls before printing a notice that no member answers, or that no node has consumed the `init` file. */
+/** Number of polls before printing a notice that no member answers. */
 const POLLS_BEFORE_NOTICE = 25;
 const NO_ANSWER_NOTICE =
   'no member has responded yet, still trying: check that --join lists the peer ports of running nodes';
@@ -124,12 +119,12 @@ async function awaitMembership(
       for (const problem of found.problems) printOnce(problem);
       if (looks === POLLS_BEFORE_NOTICE && place === 0 && found.problems.length === 0)
         printOnce(NO_ANSWER_NOTICE);
-      if (fs.existsSync(path.join(dir, FILE))) return bootstrapCluster(listed, place);
+      if (isRequested(dir, 'init')) return bootstrapCluster(listed, place);
       await sleep(POLL_MS);
     }
   } finally {
     certificates?.close();
-    fs.rmSync(path.join(dir, FILE), { force: true });
+    takeRequest(dir, 'init');
   }
 }
 
@@ -175,36 +170,6 @@ export function checkFreeSpace(dir: string): void {
   const [free, least] = [space.freeBytes, FREE_BYTES_MIN].map(formatSize);
   throw new ConfigError(
     `the disk of ${dir} has ${free} free, but a node needs ${least} to accept replicas: free some space first`,
-  );
-}
-
-/** `quorate init`: makes the node that waits in `--data` bootstrap a new cluster, and waits for the result. */
-export async function runInit(dataDir: string): Promise<number> {
-  const dir = path.resolve(dataDir);
-  const before = readConfig(dir);
-  if (before !== undefined) {
-    throw new ConfigError(`the node in ${dir} already belongs to cluster ${before.clusterId}`);
-  }
-  if (!fs.existsSync(dir)) {
-    throw new ConfigError(
-      `no node is waiting in ${dir}: start one there with --join HOST:PORT,...`,
-    );
-  }
-  const file = path.join(dir, FILE);
-  fs.writeFileSync(file, '');
-  for (let looks = 0, all = 0; looks < BOOTSTRAP_POLLS; looks += Number(!fs.existsSync(file))) {
-    if (++all === POLLS_BEFORE_NOTICE && looks === 0) {
-      process.stdout.write(`quorate: waiting for a node to be started in ${dir} with --join\n`);
-    }
-    await sleep(POLL_MS);
-    const config = readConfig(dir);
-    if (config === undefined) continue;
-    const addresses = config.members.map(addressOf).join(', ');
-    process.stdout.write(`quorate: cluster ${config.clusterId} is born, of ${addresses}\n`);
-    return 0;
-  }
-  throw new ConfigError(
-    `the node in ${dir} exited before the cluster was created: see its output for the reason`,
   );
 }
 

@@ -60,11 +60,10 @@ import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
 import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
 import { readRules, writtenRules } from './client-rules.ts';
-import { consumeLossAcceptance } from '../../../bin/commands/accept-loss.ts';
 import { finishRecovery } from '../recovery/after-recovery.ts';
 import { SavedMembership } from './saved-membership.ts';
 import { NodeJoinHandler } from '../join/join-handler.ts';
-import { waitForDrainRequest } from '../../../bin/commands/drain.ts';
+import { takeRequest, waitForRequest } from '../directory/operator-requests.ts';
 import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
 import { damageIn, rebuildAdvice } from '../recovery/rebuild.ts';
 import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
@@ -166,7 +165,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   learnedReads.start();
   log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
   process.on('SIGHUP', () => reloadRules(node, started, log));
-  const why = await Promise.race([nextSignal(), waitForDrainRequest(dir), known.struckOff]);
+  const why = await Promise.race([nextSignal(), waitForRequest(dir, 'drain'), known.struckOff]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
   sweeper.stop();
   autoAnalyze.stop();
@@ -335,7 +334,7 @@ async function openNode(
     saveMembership: (membership) => known.save(membership),
     onRemoved,
     isLossAccepted: () => {
-      const isAccepted = consumeLossAcceptance(dir);
+      const isAccepted = takeRequest(dir, 'accept-loss');
       if (isAccepted) keepDamagedData(dir);
       return isAccepted;
     },

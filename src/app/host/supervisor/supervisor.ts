@@ -39,7 +39,8 @@ import {
   outputStartOf,
 } from '../process/node-failure.ts';
 import { removalNotice, readConfig } from '../directory/node-file.ts';
-import { hasData, rebuildAdvice, rebuildCommand, takeRebuilt } from '../recovery/rebuild.ts';
+import { hasData, rebuildAdvice, rebuildCommand } from '../recovery/rebuild.ts';
+import { takeRequest } from '../directory/operator-requests.ts';
 import { queryNode } from '../../admin/query-node.ts';
 import { programPath } from '../package.ts';
 import { withPort } from '../../../base/ip-address.ts';
@@ -317,7 +318,7 @@ class Supervisor {
     const { members, memoryBytes, passOn } = this.#options;
     const dir = this.#nodeDir(node);
     makeDataDirectory(dir);
-    takeRebuilt(dir);
+    takeRequest(dir, 'rebuilt');
     const known = readConfig(dir);
     const nodeCount = this.#options.nodes.length;
     const budgetBytes = memoryBytes ?? known?.settings.memoryBytes ?? containerBudget(nodeCount);
@@ -440,7 +441,7 @@ class Supervisor {
       print(`  its disk is full: enlarge it, or delete files outside ${dir}; ${then}`);
     }
     const look = (): void => {
-      if (takeRebuilt(dir))
+      if (takeRequest(dir, 'rebuilt'))
         print(`restarting node ${node.id} to rebuild it from the other members`);
       else if (restarts && hasFreeSpaceAgain(dir, failure)) {
         print(`restarting node ${node.id}: its disk has free space again`);
