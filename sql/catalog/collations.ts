@@ -3,7 +3,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Collation } from '../types/collation.ts';
 import { checkLocale } from '../types/collation.ts';
-import { ICU_LOCALES } from '../types/icu-locales.ts';
+import ICU_LOCALES from './data/icu-locales.json' with { type: 'json' };
 import type { FindCollation } from './catalog-names.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { displayName } from '../types/sql-type.ts';
@@ -24,7 +24,7 @@ const COLLATABLE = new Set(['text', 'varchar', 'bpchar', 'citext', 'name', 'unkn
 export const SYSTEM_COLLATIONS: ReadonlyMap<string, Collation> = new Map(
   [
     ...[...BY_CODE_POINT].map(([name, oid]) => ({ oid, name, locale: undefined })),
-    ...ICU_LOCALES.map((locale, i) => {
+    ...ICU_LOCALES.data.locales.split(' ').map((locale, i) => {
       return { oid: FIRST_ICU_OID + i, name: `${locale}-x-icu`, locale };
     }),
   ].map((each) => [each.name, { ...each, schema: 'pg_catalog' }]),

@@ -4,47 +4,19 @@ import { catalogNameOf, typeOfOid } from '../types/sql-type.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { NamedFunction } from '../catalog/system/function-rows.ts';
 import { allFunctions } from '../catalog/system/function-rows.ts';
-import { ATTRIBUTES, C_NAMES, SQL_BODIES } from './function-sources.ts';
 import { ownedColumnsOf } from '../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { LANGUAGE_OIDS } from './server-rows.ts';
+import { lazy } from '../../src/base/lazy.ts';
+import FUNCTIONS from './data/function-sources.json' with { type: 'json' };
 
-let sources: ReadonlyMap<string, string> | undefined;
+/** The source of a signature such as `abs(int4)`: a C function name such as `int4abs`, or a body with `RETURN`. */
+const SOURCES: Readonly<Record<string, string>> = FUNCTIONS.data.sources;
 
-/**
- * Looks up the source of a signature such as `abs(int4)`. The result is a C function name such as `int4abs`, or an SQL
- * body starting with `RETURN`.
- */
-function sourceOf(signature: string): string | undefined {
-  if (sources === undefined) {
-    const names = C_NAMES.trim().split(/\s+/);
-    const pairs = names.flatMap((name, i) => (i % 2 === 0 ? [[name, names[i + 1] ?? '']] : []));
-    const bodies = SQL_BODIES.trim().split('\n');
-    const written = bodies.map((line) => [
-      line.slice(0, line.indexOf(' ')),
-      line.slice(line.indexOf(' ') + 1),
-    ]);
-    sources = new Map([...pairs, ...written] as [string, string][]);
-  }
-  return sources.get(signature);
-}
-
-let attributes: ReadonlyMap<string, string> | undefined;
-
-function attributesOf(signature: string): string | undefined {
-  attributes ??= new Map(
-    ATTRIBUTES.trim()
-      .split(/\n(?=\S)/)
-      .flatMap((text) => {
-        const [words = '', list = ''] = text.split(':\n');
-        return list
-          .trim()
-          .split(/\s+/)
-          .map((each) => [each, words] as const);
-      }),
-  );
-  return attributes.get(signature);
-}
+const attributesBySignature = lazy(() => {
+  const groups = Object.entries(FUNCTIONS.data.attributes);
+  return new Map(groups.flatMap(([clause, list]) => list.split(' ').map((each) => [each, clause])));
+});
 
 const VOLATILITIES: Readonly<Record<string, string>> = { i: 'IMMUTABLE ', s: 'STABLE ', v: '' };
 
@@ -56,15 +28,23 @@ interface FunctionDefinition {
   readonly attributes: string;
 }
 
-function functionDefinitionOf({ name, argTypes, row }: NamedFunction): FunctionDefinition {
-  const signature = `${name}(${argTypes.map(plainType).join()})`;
-  const source = sourceOf(signature) ?? name;
+function functionDefinitionOf(fn: NamedFunction): FunctionDefinition {
+  const signature = signatureOf(fn);
+  const source = SOURCES[signature] ?? fn.name;
   const isSql = source.startsWith('RETURN ');
+  const attributes = attributesBySignature().get(signature) ?? defaultAttributes(fn, isSql);
+  return { source, isSql, attributes };
+}
+
+export function signatureOf({ name, argTypes }: NamedFunction): string {
+  return `${name}(${argTypes.map(plainType).join()})`;
+}
+
+/** Returns the attribute clause that follows from the function's entry. The data file lists the exceptions. */
+export function defaultAttributes({ row }: NamedFunction, isSql: boolean): string {
   const volatility = VOLATILITIES[row.provolatile as string] ?? '';
   const strict = row.proisstrict === true ? ' STRICT' : '';
-  const cost = isSql ? ' COST 1' : '';
-  const attributes = attributesOf(signature) ?? `${volatility}PARALLEL SAFE${strict}${cost}`;
-  return { source, isSql, attributes };
+  return `${volatility}PARALLEL SAFE${strict}${isSql ? ' COST 1' : ''}`;
 }
 
 let rows: readonly SystemRow[] | undefined;

@@ -2,15 +2,12 @@
  * Resolves time zone names: IANA names, POSIX specifications (posix-zone.ts) and abbreviations. The offsets of IANA
  * zones come from Intl. Intl is slow, so its results are kept in bounded caches.
  */
+import { lazy } from '../../src/base/lazy.ts';
+import ABBREVIATIONS from './data/zone-abbreviations.json' with { type: 'json' };
+import ZONE_NAMES from './data/zone-names.json' with { type: 'json' };
 import { parsePosixZone } from './posix-zone.ts';
 import { UTC_ZONE, fixedZone, formatOffset, offsetAtLocal, offsetZone } from './time-zone.ts';
 import type { TimeZone } from './time-zone.ts';
-import {
-  FIXED_ABBREVIATIONS,
-  SUMMER_ABBREVIATIONS,
-  ZONE_ABBREVIATIONS,
-  ZONE_NAMES,
-} from './zone-data.ts';
 
 const UNIX_2000 = 946684800;
 const MAX_CACHED_OFFSETS = 8192;
@@ -58,23 +55,14 @@ interface KnownZone {
   readonly abbreviations: ReadonlyMap<number, readonly (readonly [number, string])[]>;
 }
 
-let knownZones: Map<string, KnownZone> | undefined;
-
-function zoneNames(): ReadonlyMap<string, KnownZone> {
-  if (knownZones !== undefined) return knownZones;
-  knownZones = new Map();
-  let abbreviations: KnownZone['abbreviations'] = new Map();
-  for (const line of ZONE_NAMES.trim().split('\n')) {
-    if (!line.startsWith(' ')) {
-      abbreviations = readAbbreviations(line);
-      continue;
-    }
-    for (const name of line.trim().split(' ')) {
-      knownZones.set(name.toLowerCase(), { name, abbreviations });
-    }
+const zoneNames = lazy(() => {
+  const known = new Map<string, KnownZone>();
+  for (const [line, names] of Object.entries(ZONE_NAMES.data.zones)) {
+    const abbreviations = readAbbreviations(line);
+    for (const name of names.split(' ')) known.set(name.toLowerCase(), { name, abbreviations });
   }
-  return knownZones;
-}
+  return known;
+});
 
 function readAbbreviations(line: string): KnownZone['abbreviations'] {
   const byOffset = new Map<number, [number, string][]>();
@@ -139,21 +127,17 @@ function offsetFromIntl(format: Intl.DateTimeFormat, utcSeconds: number): number
   return match[1] === '-' ? -seconds : seconds;
 }
 
-let abbreviationZones: Map<string, number | string> | undefined;
-
 /** Maps each abbreviation to its offset in minutes east, or to the name of the zone that defines its offset. */
-function zoneAbbreviations(): ReadonlyMap<string, number | string> {
-  if (abbreviationZones !== undefined) return abbreviationZones;
-  abbreviationZones = new Map();
-  for (const line of (FIXED_ABBREVIATIONS + ZONE_ABBREVIATIONS).trim().split(/\n+/)) {
-    const [meaning = '', ...names] = line.split(' ');
+const zoneAbbreviations = lazy(() => {
+  const known = new Map<string, number | string>();
+  for (const [meaning, names] of Object.entries(ABBREVIATIONS.data.meanings)) {
     const minutes = Number(meaning);
-    for (const name of names) {
-      abbreviationZones.set(name.toLowerCase(), Number.isNaN(minutes) ? meaning : minutes);
+    for (const name of names.split(' ')) {
+      known.set(name.toLowerCase(), Number.isNaN(minutes) ? meaning : minutes);
     }
   }
-  return abbreviationZones;
-}
+  return known;
+});
 
 /** The period from 2011 to 2014 in which MSK was UTC+4, in seconds since 2000-01-01 UTC. */
 const MSK_FOUR_HOURS = [354495600, 467589600] as const;
@@ -183,7 +167,7 @@ export function allAbbreviations(): readonly string[] {
   return [...zoneAbbreviations().keys()].map((name) => name.toUpperCase()).sort();
 }
 
-const ALWAYS_SUMMER: ReadonlySet<string> = new Set(SUMMER_ABBREVIATIONS.trim().split(/\s+/));
+const ALWAYS_SUMMER: ReadonlySet<string> = new Set(ABBREVIATIONS.data.summer.split(' '));
 
 /**
  * Returns whether daylight saving time is in effect. This is true for a daylight saving abbreviation, or if the offset

@@ -3,7 +3,7 @@
  * that follow it, in two ways: characters are checked before they are normalized, and a password that fails the check is
  * used as it is.
  */
-import { LEFT_TO_RIGHT, PROHIBITED, RIGHT_TO_LEFT } from './stringprep-tables.ts';
+import CLASSES from './data/stringprep.json' with { type: 'json' };
 
 const SPACES = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/gu;
 const INVISIBLE =
@@ -32,13 +32,13 @@ function mapped(password: string): string {
 }
 
 function isAllowed(text: string): boolean {
-  if (text === '' || new RegExp(classOf(PROHIBITED), 'u').test(text)) return false;
-  const rightToLeft = classOf(RIGHT_TO_LEFT);
+  if (text === '' || new RegExp(classOf(CLASSES.data.prohibited), 'u').test(text)) return false;
+  const rightToLeft = classOf(CLASSES.data.rightToLeft);
   if (!new RegExp(rightToLeft, 'u').test(text)) return true;
   const isEnclosed = [`^${rightToLeft}`, `${rightToLeft}$`].every((end) =>
     new RegExp(end, 'u').test(text),
   );
-  return isEnclosed && !new RegExp(classOf(LEFT_TO_RIGHT), 'u').test(text);
+  return isEnclosed && !new RegExp(classOf(CLASSES.data.leftToRight), 'u').test(text);
 }
 
 function classOf(ranges: string): string {

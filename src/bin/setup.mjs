@@ -48,6 +48,7 @@ const parts = [
   'test/chaos',
   'test/clients/applications',
   'test/clients/run',
+  'test/data-files',
   'test/fuzz',
   'test/screens',
   'test/support',

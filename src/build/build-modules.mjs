@@ -5,8 +5,9 @@ import { isolatedDeclarationSync } from 'rolldown/experimental';
 import { transformSync } from 'rolldown/utils';
 
 const RELATIVE_IMPORT = /(from |import\(?\s*)["'](\.[^"']*)\.[jt]s["']/g;
+const DATA_IMPORT = /from ["'](\.[^"']*\.json)["']/g;
 
-/** Compiles the given files and everything that they import. */
+/** Compiles the given files and everything that they import, and copies the data files that they import. */
 export function buildModules(root, files) {
   withImports(files, (file) => {
     const to = path.join(root, 'dist', file.replace(/ts$/, 'js'));
@@ -18,6 +19,10 @@ export function buildModules(root, files) {
         typescript: { onlyRemoveTypeImports: true, rewriteImportExtensions: 'rewrite' },
       }),
     );
+    for (const [, name] of code.matchAll(DATA_IMPORT)) {
+      const data = path.join(path.dirname(file), name);
+      write(path.join(root, 'dist', data), readFileSync(path.join(root, data)));
+    }
     const sources = [path.relative(path.dirname(to), path.join(root, file))];
     write(to, `${code}//# sourceMappingURL=${path.basename(to)}.map\n`);
     write(`${to}.map`, JSON.stringify({ ...map, sources, sourcesContent: undefined }));

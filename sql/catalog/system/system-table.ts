@@ -9,46 +9,58 @@ import { FIRST_OBJECT_ID } from '../catalog-keys.ts';
 import type { TableDescriptor, ViewDescriptor } from '../descriptors.ts';
 import { TableBuilder, ascending } from '../table-builder.ts';
 import { CATALOG_QUERIES } from './catalog-queries.ts';
-import { CATALOG_VIEWS } from './catalog-views.ts';
-import { SYSTEM_TABLES } from './definitions.ts';
+import CATALOG_TABLES from './data/catalog-tables.json' with { type: 'json' };
+import CATALOG_VIEWS from './data/catalog-views.json' with { type: 'json' };
+import INFORMATION_SCHEMA from './data/information-schema.json' with { type: 'json' };
 import { INFORMATION_QUERIES } from './information-queries.ts';
-import { INFORMATION_SCHEMA } from './information-schema.ts';
 import type { ViewQuery } from './view-query.ts';
 import { viewSql } from './view-query.ts';
 import { TEMPORARY_SCHEMA } from '../temporary/temporary-ids.ts';
 
 export type SystemRelation = TableDescriptor | ViewDescriptor;
 
+/** A relation as the data files list it. Its columns are separated by spaces. */
+interface Listed {
+  readonly name: string;
+  readonly oid: number;
+  readonly columns: string;
+  readonly indexes?: readonly (Listed & { readonly kind: string })[];
+}
+
+/** The views that Quorate adds to PostgreSQL's. */
+const OWN_VIEWS: readonly Listed[] = [
+  {
+    name: 'pg_stat_conflicts',
+    oid: 12900,
+    columns: serverSetColumns('pg_stat_get_conflicts').join(' '),
+  },
+];
+
 interface Definition {
   readonly schema: string;
-  readonly name: string;
   readonly isView: boolean;
-  readonly text: string;
+  readonly listed: Listed;
   readonly query: ViewQuery | undefined;
   /** Built on first use, because most system relations are never read. */
   relation: SystemRelation | undefined;
 }
 
 const DEFINITIONS: ReadonlyMap<string, Definition> = new Map([
-  ...definitions('pg_catalog', SYSTEM_TABLES, false, {}),
-  ...definitions('pg_catalog', CATALOG_VIEWS, true, CATALOG_QUERIES),
-  ...definitions('information_schema', INFORMATION_SCHEMA, true, INFORMATION_QUERIES),
+  ...definitions('pg_catalog', CATALOG_TABLES.data, false, {}),
+  ...definitions('pg_catalog', [...CATALOG_VIEWS.data, ...OWN_VIEWS], true, CATALOG_QUERIES),
+  ...definitions('information_schema', INFORMATION_SCHEMA.data, true, INFORMATION_QUERIES),
 ]);
 
 function definitions(
   schema: string,
-  texts: string,
+  relations: readonly Listed[],
   isView: boolean,
   queries: Readonly<Record<string, ViewQuery>>,
 ): (readonly [string, Definition])[] {
-  return texts
-    .trim()
-    .split(/\n(?=\S)/)
-    .map((text) => {
-      const name = text.slice(0, text.indexOf(' '));
-      const query = queries[name];
-      return [`${schema}.${name}`, { schema, name, isView, text, query, relation: undefined }];
-    });
+  return relations.map((listed) => [
+    `${schema}.${listed.name}`,
+    { schema, isView, listed, query: queries[listed.name], relation: undefined },
+  ]);
 }
 
 export function isSystemRelation({ id }: { readonly id: number }): boolean {
@@ -97,57 +109,30 @@ function relationOf(definition: Definition): SystemRelation {
   return definition.relation;
 }
 
-interface Parts {
-  readonly id: number;
-  readonly columns: readonly string[];
-  readonly indexes: readonly string[];
-}
-
-function partsOf({ text }: Definition): Parts {
-  const [title = '', ...lines] = text.split('\n').map((line) => line.trim());
-  const [, set] = /^all of (\w+)$/.exec(lines[0] ?? '') ?? [];
-  const isIndex = (line: string): boolean => /^(primary|unique|index) /.test(line);
-  return {
-    id: Number(title.split(' ')[1]),
-    columns:
-      set === undefined
-        ? lines.filter((line) => !isIndex(line)).flatMap((line) => line.split(' '))
-        : serverSetColumns(set),
-    indexes: lines.filter(isIndex),
-  };
-}
-
-function viewOf(definition: Definition, query: ViewQuery): ViewDescriptor {
-  const { schema, name } = definition;
-  const { id, columns } = partsOf(definition);
+function viewOf({ schema, listed }: Definition, query: ViewQuery): ViewDescriptor {
   return {
     kind: 'view',
-    id,
+    id: listed.oid,
     schema,
-    name,
+    name: listed.name,
     version: 1,
     sql: viewSql(query),
     options: query.isBarrier === true ? ['security_barrier=true'] : undefined,
-    columns: columns.map(columnOfText),
+    columns: listed.columns.split(' ').map(columnOfText),
   };
 }
 
-function tableOf(definition: Definition): TableDescriptor {
-  const { id, columns, indexes } = partsOf(definition);
-  const builder = TableBuilder.create(id, definition.schema, definition.name);
-  for (const column of columns) builder.addColumn(columnOfText(column));
-  for (const line of indexes) addIndex(builder, line);
-  return builder.finish();
-}
-
-function addIndex(builder: TableBuilder, line: string): void {
-  const [kind = '', name = '', oid = '', ...names] = line.replace(':', '').split(' ');
-  const columns = names.map((column) => ascending(builder.requireColumn(column).id));
-  if (kind === 'primary') {
-    builder.setPrimaryKey(name, columns, true);
-    builder.primary = { ...builder.primary, oid: Number(oid), isConstraint: false };
-    return;
+function tableOf({ schema, listed }: Definition): TableDescriptor {
+  const builder = TableBuilder.create(listed.oid, schema, listed.name);
+  for (const column of listed.columns.split(' ')) builder.addColumn(columnOfText(column));
+  for (const { name, oid, kind, columns: names } of listed.indexes ?? []) {
+    const columns = names.split(' ').map((column) => ascending(builder.requireColumn(column).id));
+    if (kind === 'primary') {
+      builder.setPrimaryKey(name, columns, true);
+      builder.primary = { ...builder.primary, oid, isConstraint: false };
+    } else {
+      builder.addIndex({ name, isUnique: kind === 'unique', columns, isConstraint: false, oid });
+    }
   }
-  const isUnique = kind === 'unique';
-  builder.addIndex({ name, isUnique, columns, isConstraint: false, oid: Number(oid) });
+  return builder.finish();
 }

@@ -1,6 +1,7 @@
 /** Generates docs/reference/error-codes.md from the SQLSTATEs that the source uses. */
 import { expect, it } from 'vitest';
 import type { SqlState } from '../../../sql/errors/sqlstate.ts';
+import CONDITIONS from '../../../sql/errors/data/condition-names.json' with { type: 'json' };
 import { SQLSTATE } from '../../../sql/errors/sqlstate.ts';
 import { must } from '../../../src/base/assert.ts';
 import * as exitCodes from '../../../src/app/host/process/exit-codes.ts';
@@ -97,16 +98,11 @@ const EXITS: Readonly<Record<keyof typeof exitCodes, Advice>> = {
 
 const CODE_OF_CONSTANT = new Map<string, string>(Object.entries(SQLSTATE));
 
-/** Only the list is searched, because a comment in the same file can also have a word after a code. */
-const CONDITION_LIST = must(
-  /const CONDITIONS = `([^`]+)`/.exec(readSource('sql/errors/condition-names.ts'))?.[1],
-  'the list of condition names was not found',
-);
 /** PostgreSQL's condition names. PL/pgSQL's list lacks warnings and notices, so the constants supply those. */
 const CONDITION_NAMES = new Map([
   ...[...CODE_OF_CONSTANT].map(([name, code]) => [code, name.toLowerCase()] as const),
-  ...[...CONDITION_LIST.matchAll(/\b([0-9A-Z]{5}) ([a-z_]+)\b/g)].map(
-    ([, code = '', name = '']) => [code, name] as const,
+  ...Object.entries(CONDITIONS.data).flatMap(([name, codes]) =>
+    codes.split(' ').map((code) => [code, name] as const),
   ),
 ]);
 

@@ -1,0 +1,50 @@
+/**
+ * Regenerates the JSON files in the `data` folders: `npm run data -- URL [FILE...]`. The URL names an empty database of
+ * a PostgreSQL 15 on this machine, because some tables come from the files of its installation. Review the diff.
+ */
+import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import pg from 'pg';
+import { format, resolveConfig } from 'prettier';
+import { must } from '../../src/base/assert.ts';
+import { CATALOG_FILES } from './catalog-files.ts';
+import { rowsOf } from './data-file.ts';
+import { TEXT_FILES } from './text-files.ts';
+import { ZONE_FILES } from './zone-files.ts';
+
+const FILES = [...CATALOG_FILES, ...TEXT_FILES, ...ZONE_FILES];
+
+const [url, ...names] = process.argv.slice(2);
+if (url === undefined || names.some((name) => !FILES.some((file) => file.name === name))) {
+  console.error(`usage: npm run data -- URL [${FILES.map(({ name }) => name).join(' | ')}]...`);
+  process.exit(2);
+}
+
+const paths = ['sql', 'src'].flatMap((dir) =>
+  readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => path.join(dir, name)),
+);
+
+const client = new pg.Client(url);
+await client.connect();
+try {
+  const [share] = await rowsOf<{ setting: string }>(
+    client,
+    `SELECT setting FROM pg_config WHERE name = 'SHAREDIR' AND version() LIKE 'PostgreSQL 15.%'`,
+  );
+  const { setting } = must(share, 'the server is not PostgreSQL 15');
+  const sharedFile = (name: string): string => readFileSync(path.join(setting, name), 'utf8');
+  for (const file of FILES.filter(({ name }) => names.length === 0 || names.includes(name))) {
+    const { name, about, source, license } = file;
+    const filepath = must(
+      paths.find((each) => each.endsWith(path.join(path.sep, 'data', name))),
+      `create an empty ${name} in a data folder first`,
+    );
+    const regenerate = `npm run data -- URL ${name}`;
+    const data = await file.generate({ client, sharedFile });
+    const json = JSON.stringify({ about, source, license, regenerate, data }, null, 2);
+    writeFileSync(filepath, await format(json, { ...(await resolveConfig(filepath)), filepath }));
+    console.log(filepath);
+  }
+} finally {
+  await client.end();
+}
