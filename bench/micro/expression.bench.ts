@@ -9,7 +9,7 @@ import { parseExpression, parseStatements } from '../../sql/parser/parse.ts';
 import { liftLiterals } from '../../sql/parser/literals.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
 import { Planner } from '../../sql/plan/planner.ts';
-import type { PlannedStatement } from '../../sql/plan/statement-planner.ts';
+import type { PlannedStatement } from '../../sql/parser/planned-statement.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import { ACCOUNTS_TABLE, accountNumbers, accountRow, cycle } from './accounts.ts';
 

@@ -18,8 +18,7 @@ import type { Operator } from '../exec/operator.ts';
 import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { PrivilegesPort } from '../binder/access/access-log.ts';
-import type { RowStatement } from '../parser/ast/ast-change.ts';
-import type { AsOf, Expr, Query } from '../parser/ast/ast.ts';
+import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { ResultColumn } from '../types/result-column.ts';
@@ -27,8 +26,7 @@ import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-
-export type PlannedStatement = Query | RowStatement;
+import type { PlannedStatement } from '../parser/planned-statement.ts';
 
 export interface PlanRequest {
   /** The SQL text that error positions refer to. */

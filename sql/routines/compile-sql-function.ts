@@ -23,6 +23,7 @@ import { StaticStatement, outcomeOf, withStatement } from './statement.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
 import type { RoutineHost } from './host.ts';
 import { TrackedVariables } from './site.ts';
+import { plannedOf } from '../parser/planned-statement.ts';
 
 /** A column name takes precedence over a parameter with the same name. */
 const CONFLICT = 'use_column';
@@ -113,7 +114,7 @@ export function* checkSqlFunction(
   let columns: readonly RecordField[] | undefined;
   let isKnown = true;
   for (const sql of bodyOf(routine)) {
-    isKnown = ['query', 'insert', 'update', 'delete', 'merge'].includes(sql.parsed.statement.kind);
+    isKnown = plannedOf(sql.parsed.statement) !== undefined;
     const variables = new TrackedVariables(activation, sql.names, CONFLICT);
     if (isKnown) ({ columns } = (yield* plan(sql, variables)).value);
   }

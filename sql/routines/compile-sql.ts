@@ -25,8 +25,8 @@ import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { Scope } from '../binder/scope.ts';
 import { textOf } from './conversions.ts';
 import { reportExtraCheck } from './language-options.ts';
+import { plannedOf } from '../parser/planned-statement.ts';
 
-const CHANGES: ReadonlySet<string> = new Set(['insert', 'update', 'delete', 'merge']);
 const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
 
 /**
@@ -92,7 +92,8 @@ export function compileSql(
 ): void {
   const statementsIn = compileAll(compiler, source);
   const isStatic = source.kind === 'query';
-  const isChange = isStatic && CHANGES.has(source.query.parsed.statement.kind);
+  const planned = isStatic ? plannedOf(source.query.parsed.statement) : undefined;
+  const isChange = planned !== undefined && planned.kind !== 'query';
   compiler.code.emit((activation) => {
     const statements = statementsIn(activation);
     const { options } = activation.host;

@@ -5,8 +5,7 @@ import { TableBuilder } from '../catalog/table-builder.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { childIdsOf, isPartitioned } from '../catalog/inheritance-tree.ts';
 
-export interface AnalyzeRelations {
-  readonly kind: 'analyze';
+interface AnalyzeRelations {
   /** The relations that the user may analyze. Relations other than tables are skipped. */
   readonly relations: readonly RelationDescriptor[];
   /** The current time in Unix milliseconds. */

@@ -22,8 +22,7 @@ import { checkTableParameters } from './storage-parameters.ts';
 import { addColumnsOfQuery } from './table-of-query.ts';
 
 /** The catalog part of CREATE or REFRESH MATERIALIZED VIEW. */
-export interface Materializing {
-  readonly kind: 'create materialized view' | 'refresh materialized view';
+interface Materializing {
   readonly statement: CreateTableAs | Refresh;
   /** Called with the view if the caller must now run its query to populate it. */
   readonly onReady: (view: TableDescriptor) => void;

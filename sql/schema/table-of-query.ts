@@ -11,8 +11,7 @@ import type { SchemaEditor } from './schema-change.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
 import { checkTableParameters } from './storage-parameters.ts';
 
-export interface TableOfQuery {
-  readonly kind: 'create table as';
+interface TableOfQuery {
   readonly statement: CreateTableAs;
   /** The query's output columns, under the names that the query gives them. */
   readonly columns: readonly ViewColumn[];

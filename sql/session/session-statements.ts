@@ -1,7 +1,12 @@
 /** The prepared statements of a session by name, counted against its memory. */
 import type { PreparedStatement } from './run/prepared-statement.ts';
 import type { SessionMemory } from './session-memory.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { sizedSteps } from '../parser/statement-size.ts';
 
+const PREPARED_MAX = 10000;
 const STATEMENT_BYTES = 512;
 
 export class SessionStatements {
@@ -22,8 +27,37 @@ export class SessionStatements {
     return this.#byName.get(name);
   }
 
+  mustGet(name: string): PreparedStatement {
+    const prepared = this.#byName.get(name);
+    if (prepared !== undefined) return prepared;
+    throw new SqlError(
+      SQLSTATE.INVALID_SQL_STATEMENT_NAME,
+      name === ''
+        ? 'unnamed prepared statement does not exist'
+        : `prepared statement "${name}" does not exist`,
+      { routine: 'FetchPreparedStatement' },
+    );
+  }
+
   all(): IterableIterator<[string, PreparedStatement]> {
     return this.#byName.entries();
+  }
+
+  /** Runs `preparing`, and stores the resulting statement under `name`, which is not empty. */
+  *keep(name: string, preparing: Steps<PreparedStatement>): Steps<void> {
+    const { value, bytes } = yield* sizedSteps(preparing);
+    if (this.#byName.has(name)) {
+      throw new SqlError(
+        SQLSTATE.DUPLICATE_PREPARED_STATEMENT,
+        `prepared statement "${name}" already exists`,
+      );
+    }
+    if (this.size >= PREPARED_MAX) {
+      throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many prepared statements', {
+        hint: 'Use DEALLOCATE to release prepared statements that are no longer needed.',
+      });
+    }
+    this.add(name, value, bytes);
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * A client's session. It receives messages, runs their statements in order, and keeps the transaction state between
- * them. `statement-runner.ts` decides what a statement does. This file controls when it runs: automatic retries,
+ * them. `statement-kinds.ts` decides what a statement does. This file controls when it runs: automatic retries,
  * implicit transactions, timeouts, cancellation, and cleanup after an error.
  *
  * A session handles one message at a time, but `cancel` and `close` may be called at any moment. A message whose reads
@@ -31,15 +31,12 @@ import { PointRunner } from './run/point-runner.ts';
 import { upcomingLocks } from './run/upcoming-locks.ts';
 import type { Portal } from './run/portal.ts';
 import {
-  ALLOWED_IN_FAILED,
   bindPortal,
   checkFailed,
-  closeStatement,
-  descriptionOf,
   requirePortal,
-  requirePrepared,
   prepareStatement,
-} from './run/prepared-statement.ts';
+} from './run/extended-protocol.ts';
+import { descriptionOf } from './run/prepared-statement.ts';
 import type {
   BoundStatement,
   Notification,
@@ -57,7 +54,7 @@ import type { SessionActivity, SessionContext } from './session-context.ts';
 import type { SequenceState } from './sequences/sequence-state.ts';
 import type { SessionTimer } from './session-env.ts';
 import { StatementRunner } from './statements/statement-runner.ts';
-import type { Job, RunMode } from './statements/statement-runner.ts';
+import type { Job, RunMode } from './run/job.ts';
 import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
 import { parsedText } from './run/long-texts.ts';
@@ -65,7 +62,6 @@ import { BlockStatement } from './conflicts/block-statement.ts';
 import type { StatementSource } from './conflicts/block-log.ts';
 import { sourceOf } from './conflicts/block-log.ts';
 import { Replayer } from './conflicts/replay.ts';
-import { KEEPS_FRESH } from './conflicts/replayable-statements.ts';
 import { explainConflict } from './conflicts/conflict-message.ts';
 import { cacheConflictTable, isSerializationFailure } from './conflicts/conflict-site.ts';
 import { recordConflict } from './stats/record-conflict.ts';
@@ -73,6 +69,8 @@ import { attachAdvisor } from './conflicts/statement-advisor.ts';
 import { Yielder } from '../exec/operator.ts';
 import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
+import { QUERY_TRAITS } from './statements/statement-traits.ts';
+import { statementKind } from './statements/statement-kinds.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -147,7 +145,7 @@ export class QuorateSession implements Session {
   simpleQuery(text: string, sink: ResultSink): MaybePromise<void> {
     this.#ctx.sink = sink;
     this.#ctx.query = text;
-    closeStatement(this.#ctx, '');
+    this.#ctx.prepared.delete('');
     this.#ctx.time.answered();
     this.#ctx.time.received();
     const call = this.#points.callOfText(text);
@@ -166,7 +164,7 @@ export class QuorateSession implements Session {
     const ctx = this.#ctx;
     const known = name === '' ? ctx.kept.unnamed.find(text, typeOids, ctx) : undefined;
     if (known === undefined) {
-      return this.#enter(prepareStatement(ctx, this.#runner, { name, text, typeOids, sink }));
+      return this.#enter(prepareStatement(this.#runner, { name, text, typeOids, sink }));
     }
     this.#begin();
     ctx.prepared.add('', known, 0);
@@ -175,7 +173,7 @@ export class QuorateSession implements Session {
   }
 
   describeStatement(name: string): MaybePromise<PreparedDescription> {
-    const prepared = requirePrepared(this.#ctx, name);
+    const prepared = this.#ctx.prepared.mustGet(name);
     checkFailed(this.#ctx, prepared.parsed);
     const known = descriptionOf(this.#ctx, prepared);
     return known ?? this.#enter(this.#runner.describe(prepared));
@@ -257,7 +255,7 @@ export class QuorateSession implements Session {
   }
 
   closeStatement(name: string): void {
-    closeStatement(this.#ctx, name);
+    this.#ctx.prepared.delete(name);
   }
 
   closePortal(name: string): void {
@@ -364,10 +362,10 @@ export class QuorateSession implements Session {
     let source: StatementSource | undefined;
     if (block !== undefined) {
       source = sourceOf(statement, query, undefined, portal, call.maxRows);
-      attachAdvisor(this.#ctx, statement, 'query', query);
+      attachAdvisor(this.#ctx, statement, QUERY_TRAITS, query);
       if (portal !== undefined) statement.upcomingLocks = this.#upcomingLocks;
       block.txn.beginStatement(statement);
-      sink = recorder.begin('query', sink);
+      sink = recorder.begin(QUERY_TRAITS, sink);
     }
     if (portal !== undefined) portal.isRunning = true;
     const finish = (isDone: boolean): MaybePromise<void> => {
@@ -491,9 +489,9 @@ export class QuorateSession implements Session {
 
   *#runOne(job: Job, mode: RunMode): Steps<void> {
     const ctx = this.#ctx;
-    const { kind } = job.parsed.statement;
+    const traits = statementKind(job.parsed.statement.kind);
     ctx.shared.env.counters.sqlStatements++;
-    if (ctx.block?.isFailed === true && !ALLOWED_IN_FAILED.has(kind)) throw inFailedTransaction();
+    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock) throw inFailedTransaction();
     const { start, end } = job.parsed;
     const statement = new BlockStatement(ctx.settings.config.clientUser, job.text, start, end);
     ctx.statement = statement;
@@ -506,7 +504,7 @@ export class QuorateSession implements Session {
         : this.#runRecorded(job, statement, mode);
       const block = ctx.block;
       if (block !== undefined) {
-        if (block.isFresh && !KEEPS_FRESH.has(kind)) block.isFresh = false;
+        if (!traits.keepsBlockFresh) block.isFresh = false;
         // The command tag of a message's last statement implies that it has committed, so commit before sending the
         // tag.
         if (mode.isLast && !block.isExplicit && tag !== undefined) {
@@ -527,12 +525,13 @@ export class QuorateSession implements Session {
   *#runRecorded(job: Job, statement: BlockStatement, mode: RunMode): Steps<string | undefined> {
     const ctx = this.#ctx;
     const { text, parsed, portal } = job;
-    attachAdvisor(ctx, statement, parsed.statement.kind, text, parsed);
+    const traits = statementKind(parsed.statement.kind);
+    attachAdvisor(ctx, statement, traits, text, parsed);
     const source = sourceOf(statement, text, parsed.start, portal, mode.maxRows);
     const { maxRows, isLast, isAlone, pin } = mode;
     for (;;) {
       ctx.block?.txn.beginStatement(statement);
-      const sink = ctx.recorder.begin(parsed.statement.kind, mode.sink);
+      const sink = ctx.recorder.begin(traits, mode.sink);
       if (portal?.rows !== undefined || portal?.isDone === true) {
         ctx.recorder.forbidReplay('it executed a portal more than once');
       }

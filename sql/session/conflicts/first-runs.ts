@@ -19,7 +19,7 @@ const IDLE_SHARE = 0.5;
 const WAIT_FACTOR = 5;
 
 /** The parts of a session that matter here. */
-export interface Runner {
+export interface RunningSession {
   readonly time: { readonly statementMs: number };
   readonly signal: AbortSignal;
 }
@@ -33,7 +33,7 @@ export interface FirstRunsQuestion {
 
 interface Run {
   /** Undefined if the execution is on another node. */
-  readonly runner: Runner | undefined;
+  readonly runner: RunningSession | undefined;
   readonly beganMs: number;
   readonly waiters: Set<() => void>;
   /** The shortest timeout among the waiters so far. It applies to all, so that no session prolongs another's wait. */
@@ -54,7 +54,7 @@ export class FirstRuns {
   }
 
   /** Returns a promise if another session is running the site for the first time. It resolves on cancellation too. */
-  enter(site: string, runner: Runner, timeoutMs: number): Promise<void> | undefined {
+  enter(site: string, runner: RunningSession, timeoutMs: number): Promise<void> | undefined {
     const run = this.#sites.get(site);
     if (run === undefined) {
       this.#begin(site, runner);
@@ -82,7 +82,7 @@ export class FirstRuns {
   }
 
   /** Called when a transaction that has entered the site ends. */
-  leave(site: string, runner: Runner): void {
+  leave(site: string, runner: RunningSession): void {
     const run = this.#sites.get(site);
     if (run === undefined || run === 'done' || run.runner !== runner) return;
     this.#finish(site, run);
@@ -98,7 +98,7 @@ export class FirstRuns {
     }
   }
 
-  #begin(site: string, runner: Runner | undefined): void {
+  #begin(site: string, runner: RunningSession | undefined): void {
     const beganMs = this.#env.clock.wallMs();
     const limits = { timeoutMs: Infinity, deadlineMs: Infinity, timer: undefined };
     this.#sites.set(site, { runner, beganMs, waiters: new Set(), ...limits });

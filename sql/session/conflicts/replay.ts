@@ -17,11 +17,10 @@ import { Yielder } from '../../exec/operator.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parsedText } from '../run/long-texts.ts';
 import { Portal } from '../run/portal.ts';
-import type { Describer, PreparedStatement } from '../run/prepared-statement.ts';
+import type { PreparedStatement } from '../run/prepared-statement.ts';
 import type { RetryUnit } from '../run/statement-retry.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { Job, RunMode } from '../statements/statement-runner.ts';
 import { recordConflict } from '../stats/record-conflict.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import type { BlockLog, LoggedStatement, StatementSource } from './block-log.ts';
@@ -29,6 +28,7 @@ import type { ReplayFailure } from './replay-failure.ts';
 import { ReplayStopped, noteReplayFailure } from './replay-failure.ts';
 import { hasSameContents } from './response.ts';
 import { INTERRUPTED } from './statement-recorder.ts';
+import type { Runner } from '../statements/runner.ts';
 
 /**
  * Limits on all replays of one block together. The time is checked between statements. A block that has
@@ -40,9 +40,7 @@ const REPLAY_MS = 5000;
 const TOO_OFTEN: ReplayFailure = { kind: 'refused', reason: 'its replays kept conflicting' };
 const TOO_SLOW: ReplayFailure = { kind: 'refused', reason: 'its replay took too long' };
 
-export interface ReplayRunner extends Describer {
-  run(job: Job, mode: RunMode): Steps<string | undefined>;
-}
+type ReplayRunner = Pick<Runner, 'run' | 'describe'>;
 
 type ParsedTexts = Map<string, readonly ParsedStatement[]>;
 

@@ -13,13 +13,13 @@ import type {
 } from '../../../src/base/kv/read-advisor.ts';
 import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import { md5Hex } from '../../functions/crypto/md5.ts';
-import type { Statement } from '../../parser/ast/ast-statement.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { SessionContext } from '../session-context.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement } from './block-statement.ts';
+import type { StatementTraits } from '../statements/statement-traits.ts';
 
 /** Later statements of a block take no reservations, which bounds the texts that it keeps. */
 const STATEMENTS_MAX = 256;
@@ -29,16 +29,6 @@ const HEAD_LENGTH = 32;
 const KNOWN_TEXTS_MAX = 512;
 
 const LOCKING = /(?:^|\0)(?:insert|update|delete|merge|share)(?:\0|$)/;
-
-const DATA_STATEMENTS = new Set<Statement['kind']>([
-  'query',
-  'insert',
-  'update',
-  'delete',
-  'merge',
-  'execute',
-  'call',
-]);
 
 interface Fingerprint {
   readonly id: string;
@@ -75,12 +65,12 @@ export class Fingerprints {
 export function attachAdvisor(
   ctx: SessionContext,
   statement: BlockStatement,
-  kind: Statement['kind'],
+  { dataStatement }: StatementTraits,
   source: string,
   place?: { readonly start: number; readonly end: number },
 ): void {
   const { block } = ctx;
-  if (block?.isExplicit !== true || block.isReadOnly || !DATA_STATEMENTS.has(kind)) return;
+  if (block?.isExplicit !== true || block.isReadOnly || dataStatement === undefined) return;
   const { reservationTimeoutMs } = ctx.settings.config;
   const previous = block.lastAdvisor;
   if (reservationTimeoutMs === 0 || (previous?.position ?? 0) >= STATEMENTS_MAX) return;
@@ -90,7 +80,7 @@ export function attachAdvisor(
     text = source.length <= TEXT_MAX ? source.slice(start, end) : headOf(text);
   }
   statement.advisor = block.lastAdvisor = new StatementAdvisor(ctx, statement, text, previous);
-  if (kind !== 'query') statement.advisor.noteEffects();
+  if (dataStatement !== 'query') statement.advisor.noteEffects();
 }
 
 /** Keeps only words, because the cut may fall inside a token. */

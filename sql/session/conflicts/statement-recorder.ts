@@ -9,7 +9,6 @@ import type { Work } from '../../../src/base/work.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { Notice } from '../../errors/notice.ts';
@@ -21,8 +20,8 @@ import type { LoggedStatement, StatementSource } from './block-log.ts';
 import { BlockLog, TOO_LARGE } from './block-log.ts';
 import { DrawnValues } from './drawn-values.ts';
 import { ReplayStopped } from './replay-failure.ts';
-import { KEEPS_FRESH, LEFT_OUT } from './replayable-statements.ts';
 import { Response } from './response.ts';
+import type { StatementTraits } from '../statements/statement-traits.ts';
 
 /** Estimated memory of a logged statement and of a drawn value, without their contents. */
 const STATEMENT_BYTES = 400;
@@ -154,16 +153,15 @@ export class StatementRecorder {
    * Starts recording a client's statement, unless its block cannot be replayed. Returns the sink that the statement must
    * use. The caller must then call `finish`, `fail` or `stop`.
    */
-  begin(kind: Statement['kind'], sink: ResultSink): ResultSink {
-    if (kind === 'commit' || kind === 'rollback') return sink;
-    const log = this.#ctx.block?.log ?? this.#newLog(kind);
-    if (log === undefined || LEFT_OUT.has(kind)) return sink;
+  begin(traits: StatementTraits, sink: ResultSink): ResultSink {
+    const log = this.#ctx.block?.log ?? this.#newLog(traits);
+    if (log === undefined || traits.replay === 'left out') return sink;
     return this.record(log, sink);
   }
 
-  #newLog(kind: Statement['kind']): BlockLog | undefined {
+  #newLog({ keepsBlockFresh }: StatementTraits): BlockLog | undefined {
     const { block, settings, sequences, keptMemory } = this.#ctx;
-    if (KEEPS_FRESH.has(kind) || !settings.config.isReplayOn) return undefined;
+    if (keepsBlockFresh || !settings.config.isReplayOn) return undefined;
     // A read-only block has no conflicts.
     if (block !== undefined && (!block.isFresh || block.isReadOnly)) return undefined;
     const start = block?.start(settings) ?? startOutsideBlock(settings);

@@ -19,7 +19,7 @@ import type { CachedBinding, StatementText } from '../../routines/host.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { withNames } from '../run/binding.ts';
 import { inStages } from '../run/long-texts.ts';
-import { plannedOf } from '../run/planned-runner.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { StatementNames } from '../table-lookup.ts';

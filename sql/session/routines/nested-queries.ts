@@ -15,7 +15,7 @@ import type { MemoryCharge, NestedRows, StatementText } from '../../routines/hos
 import { inStatement, outcomeOf } from '../../routines/statement.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { parsedText } from '../run/long-texts.ts';
-import { plannedOf } from '../run/planned-runner.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { planCacheable } from './cached-bindings.ts';
 import type { Caller } from './nested-statements.ts';

@@ -11,7 +11,6 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
-import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { NestedRows, NestedStatement } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';
@@ -22,10 +21,11 @@ import { restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { StatementRunner } from '../statements/statement-runner.ts';
 import type { Opening } from '../run/open-plan.ts';
 import type { BufferedInserts } from './buffered-inserts.ts';
 import { nameRemover } from '../../binder/named-oids.ts';
+import { statementKind } from '../statements/statement-kinds.ts';
+import type { Runner } from '../statements/runner.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -201,51 +201,27 @@ class StreamedRows implements NestedRows {
   }
 }
 
-const TRANSACTION_CONTROL: ReadonlySet<Statement['kind']> = new Set([
-  'begin',
-  'commit',
-  'rollback',
-  'savepoint',
-  'release savepoint',
-  'rollback to savepoint',
-]);
-const TOP_LEVEL_ONLY: ReadonlySet<string> = new Set(['vacuum', 'create database', 'drop database']);
-const SESSION_STATE_STATEMENTS: ReadonlySet<Statement['kind']> = new Set([
-  'prepare',
-  'deallocate',
-  'discard',
-  'listen',
-  'unlisten',
-]);
-const READ_ONLY_UTILITIES: ReadonlySet<Statement['kind']> = new Set([
-  'declare cursor',
-  'fetch',
-  'close',
-  'show',
-  'explain',
-  'call',
-]);
-
 /** Runs a utility statement, that is, one without a query plan. */
 export function* runUtility(
   ctx: SessionContext,
-  runner: StatementRunner,
+  runner: Pick<Runner, 'run'>,
   statement: NestedStatement<Plan>,
   { isVolatile, inserts }: Caller,
 ): Steps<NestedRows> {
   yield* inserts.write();
   const { text, parsed, parameters } = statement;
   const { kind } = parsed.statement;
-  if (TRANSACTION_CONTROL.has(kind))
+  const { inRoutine, isReadOnly } = statementKind(kind);
+  if (inRoutine === 'transaction control')
     throw notSupported('unsupported transaction command in a function');
-  if (kind === 'copy') throw notSupported('cannot COPY to/from client in a function');
+  if (inRoutine === 'copy') throw notSupported('cannot COPY to/from client in a function');
   const isAll = parsed.statement.kind === 'discard' && parsed.statement.what === 'all';
-  if (TOP_LEVEL_ONLY.has(kind) || isAll) {
+  if (inRoutine === 'top level' || isAll) {
     const message = `${kind.toUpperCase()}${isAll ? ' ALL' : ''} cannot be executed from a function`;
     throw new SqlError(SQLSTATE.ACTIVE_SQL_TRANSACTION, message);
   }
-  if (!isVolatile && !READ_ONLY_UTILITIES.has(kind)) throw notVolatile(kind.toUpperCase());
-  if (SESSION_STATE_STATEMENTS.has(kind))
+  if (!isVolatile && !isReadOnly) throw notVolatile(kind.toUpperCase());
+  if (inRoutine === 'session state')
     ctx.settings.mustBeUnrestricted(`execute ${kind.toUpperCase()}`);
   if (parsed.statement.kind === 'declare cursor' && parsed.statement.withHold) {
     ctx.settings.mustBeUnrestricted('create a cursor WITH HOLD');

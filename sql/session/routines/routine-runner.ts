@@ -33,14 +33,13 @@ import type {
 import { activationOf } from '../../routines/programs.ts';
 import { listArray } from '../../types/array.ts';
 import type { Datum } from '../../types/datum.ts';
-import { plannedOf } from '../run/planned-runner.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
 import { canRestart } from '../run/statement-restart.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { SessionConfig, SettingsContext } from '../settings/settings.ts';
 import { applyModes, modesOf } from '../settings/transaction-modes.ts';
-import type { StatementRunner } from '../statements/statement-runner.ts';
 import { commitBlock, rollBackAndWait } from '../statements/transaction-statements.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.ts';
@@ -57,6 +56,7 @@ import { BufferedInserts } from './buffered-inserts.ts';
 import type { LanguageOptions } from '../../routines/language-options.ts';
 import { languageOptionsOf } from '../settings/language-settings.ts';
 import { parsedText } from '../run/long-texts.ts';
+import type { Runner } from '../statements/runner.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
@@ -73,7 +73,7 @@ interface Running {
 export class RoutineRunner implements RoutineHost {
   readonly inserts = new BufferedInserts();
   readonly #ctx: SessionContext;
-  readonly #statements: StatementRunner;
+  readonly #statements: Pick<Runner, 'run'>;
   readonly #yielder: Yielder;
   readonly #queries: NestedQueries;
   /** The call stack, innermost call last. */
@@ -93,7 +93,7 @@ export class RoutineRunner implements RoutineHost {
   #subtransactionCount = 0;
   #cursorCount = 0;
 
-  constructor(ctx: SessionContext, statements: StatementRunner) {
+  constructor(ctx: SessionContext, statements: Pick<Runner, 'run'>) {
     this.#ctx = ctx;
     this.#statements = statements;
     this.#yielder = new Yielder(ctx);

@@ -22,7 +22,7 @@ import type { PreparedDescription } from '../session-api.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import type { Job, RunMode } from '../statements/statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
 import { sequenceNames } from '../table-lookup.ts';
 import { bindCacheable, planCacheable } from './cached-bindings.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

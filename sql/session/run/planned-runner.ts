@@ -10,7 +10,6 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Query } from '../../parser/ast/ast.ts';
-import type { Statement } from '../../parser/ast/ast-statement.ts';
 import { hasIndexWithLiterals } from '../../catalog/index-parts.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import type { LiftedStatement } from '../../parser/literals.ts';
@@ -34,8 +33,9 @@ import { privilegesKey } from '../settings/settings.ts';
 import { restarting } from './statement-restart.ts';
 import type { MessageContext } from './statement-route.ts';
 import { countRoute, planRouteOf } from './statement-route.ts';
-import type { Job, RunMode } from '../statements/statement-runner.ts';
-import type { Plan, PlanRequest, PlannedStatement } from '../../plan/statement-planner.ts';
+import type { Job, RunMode } from './job.ts';
+import type { Plan, PlanRequest } from '../../plan/statement-planner.ts';
+import type { PlannedStatement } from '../../parser/planned-statement.ts';
 import type { StatementNames } from '../table-lookup.ts';
 import { sequenceNames } from '../table-lookup.ts';
 import { inStages } from './long-texts.ts';
@@ -44,6 +44,7 @@ import type { Variables } from '../../binder/variables.ts';
 import { withNames } from './binding.ts';
 import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
 
 export interface Source {
   readonly text: string;
@@ -254,6 +255,17 @@ export class PlannedRunner {
     return plan;
   }
 
+  /**
+   * Plans a statement to describe it. If it has parameters, an AS OF SYSTEM TIME clause may depend on them, so the
+   * current schema is used.
+   */
+  describe(prepared: PreparedStatement, statement: PlannedStatement): Steps<Plan> {
+    const { text, parsed } = prepared;
+    return parsed === undefined || parsed.parameterCount > 0
+      ? this.plan(prepared, statement)
+      : this.planNow({ text, parsed, parameters: [] }, statement, prepared);
+  }
+
   /** Returns a plan that will be inspected but not run. */
   *planNow(
     job: AsOfJob,
@@ -402,19 +414,6 @@ export function sourceOf({ text, parsed, variables }: Job): Source {
 function partOf(job: Job): Source {
   const { text, start, declaredTypes } = { start: 0, ...(job.prepared ?? sourceOf(job)) };
   return { text, start, declaredTypes, variables: job.variables };
-}
-
-export function plannedOf(statement: Statement): PlannedStatement | undefined {
-  switch (statement.kind) {
-    case 'query':
-    case 'insert':
-    case 'update':
-    case 'delete':
-    case 'merge':
-      return statement;
-    default:
-      return undefined;
-  }
 }
 
 /** Handles an Execute message for a portal that is used as a cursor. */

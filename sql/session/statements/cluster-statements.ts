@@ -10,6 +10,8 @@ import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
+import { requireNoTransactionBlock } from './block-checks.ts';
+import { requireSuperuser } from './privilege-checks.ts';
 
 export const NODE_COLUMNS: readonly ResultColumn[] = [
   { name: 'node_id', type: INT4, tableId: 0, columnNumber: 0 },
@@ -34,6 +36,8 @@ export function* alterCluster(
   ctx: SessionContext,
   statement: AlterNode | AlterCluster,
 ): Steps<string> {
+  requireSuperuser(ctx);
+  requireNoTransactionBlock(ctx, statement.kind.toUpperCase());
   const { membership } = ctx.shared.kv.cluster;
   if (statement.kind === 'alter cluster') {
     yield* wait(membership.setCopies(clusterReplicaCountOf(statement.parameters)));

@@ -35,7 +35,7 @@ import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
-import type { Job, RunMode } from './statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
 import { withCatalog, findRelation, findTable, sequenceNames } from '../table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/embedded-types.ts';
 import { relatedTables } from '../run/related-tables.ts';

@@ -8,26 +8,28 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Insert } from '../../parser/ast/ast-change.ts';
 import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
 import type { Query } from '../../parser/ast/ast.ts';
-import type { PlannedRunner } from '../run/planned-runner.ts';
-import type { SessionContext } from '../session-context.ts';
-import { runSchemaStatement } from './schema-statements.ts';
-import type { Runner } from './sql-prepared.ts';
+import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
-import type { Job, RunMode } from './statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import { createTableOf } from '../../schema/table-of-query.ts';
+import { runSchemaChange } from './schema-changes.ts';
 
 export function* createTableAs(
-  ctx: SessionContext,
-  planned: PlannedRunner,
-  runner: Pick<Runner, 'describe'>,
-  call: { readonly job: Job; readonly statement: CreateTableAs; readonly mode: RunMode },
+  runner: Runner,
+  statement: CreateTableAs,
+  own: Job,
+  mode: RunMode,
 ): Steps<string> {
-  const { statement, mode } = call;
-  const { job, query } = yield* queryOf(ctx, runner, call);
+  const { ctx, planned } = runner;
+  const { job, query } = yield* queryOf(runner, statement, own);
   const { columns = [] } = yield* planned.planPart(job, query);
   const created: TableDescriptor[] = [];
   const onCreated = (table: TableDescriptor): void => void created.push(table);
-  const made = { kind: 'create table as', statement, columns, onCreated } as const;
-  const tag = yield* runSchemaStatement(ctx, job, made, mode);
+  const tag = yield* runSchemaChange(ctx, job, mode, {
+    tag: 'CREATE TABLE AS',
+    allowsParameters: true,
+    apply: (editor) => createTableOf(editor, { statement, columns, onCreated }),
+  });
   const table = created.at(-1);
   if (table === undefined || !statement.withData) return tag;
   const inserted = yield* planned.runPart(job, insertInto(table, query), mode);
@@ -39,12 +41,12 @@ export function* createTableAs(
  * parameters.
  */
 function* queryOf(
-  ctx: SessionContext,
-  runner: Pick<Runner, 'describe'>,
-  { job, statement: { query } }: { readonly job: Job; readonly statement: CreateTableAs },
+  runner: Runner,
+  { query }: CreateTableAs,
+  job: Job,
 ): Steps<{ readonly job: Job; readonly query: Query }> {
   if (query.kind === 'query') return { job, query };
-  const executed = yield* executedJob(ctx, runner, { job, statement: query });
+  const executed = yield* executedJob(runner, query, job);
   const statement = executed?.parsed.statement;
   if (executed !== undefined && statement?.kind === 'query') {
     return { job: executed, query: statement };

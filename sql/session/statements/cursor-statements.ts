@@ -11,21 +11,22 @@ import { changedRowTest } from '../run/changed-rows.ts';
 import type { Keeping, RowTest } from '../run/cursor-rows.ts';
 import { CursorRows } from '../run/cursor-rows.ts';
 import { microsOf } from '../session-env.ts';
-import type { Opened, PlannedRunner } from '../run/planned-runner.ts';
+import type { Opened } from '../run/planned-runner.ts';
 import { Portal } from '../run/portal.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { Job, RunMode } from './statement-runner.ts';
-import { requireTransactionBlock } from './transaction-statements.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
+import type { Runner } from './runner.ts';
 
 export function* declareCursor(
-  ctx: SessionContext,
-  planned: PlannedRunner,
-  call: { readonly job: Job; readonly statement: DeclareCursor; readonly mode: RunMode },
+  { ctx, planned }: Runner,
+  statement: DeclareCursor,
+  job: Job,
+  mode: RunMode,
 ): Steps<string> {
-  const { job, statement, mode } = call;
   const { name, query, withHold: isHeld, isBinary } = statement;
   const isInMessage = job.prepared === undefined && !mode.isAlone;
   if (!isHeld && !isInMessage) requireTransactionBlock(ctx, 'DECLARE CURSOR');
@@ -96,11 +97,10 @@ function checkOptions(statement: DeclareCursor): void {
 }
 
 export function* fetchFrom(
-  ctx: SessionContext,
-  planned: PlannedRunner,
-  call: { readonly statement: FetchCursor; readonly mode: RunMode },
+  { ctx, planned }: Runner,
+  statement: FetchCursor,
+  mode: RunMode,
 ): Steps<string> {
-  const { statement, mode } = call;
   const portal = ctx.portals.mustGet(statement.name);
   const { sink } = mode;
   portal.isRunning = true;

@@ -7,8 +7,6 @@ import { wait } from '../../../src/base/steps.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import { ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
 import { changeDatabase } from '../../schema/databases/database-changes.ts';
@@ -17,9 +15,11 @@ import { notAllowed } from '../backend-signals.ts';
 import type { ReportedSession } from '../peer-sessions.ts';
 import { allNodes, signalElsewhere, signalHere } from '../peer-sessions.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
-import type { RunMode } from './statement-runner.ts';
+import type { RunMode, Job } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
+import { insideTransactionBlock } from './block-checks.ts';
+import { must } from '../../../src/base/assert.ts';
+import { runSchemaChange } from './schema-changes.ts';
 
 /**
  * How long to wait for other sessions to leave, polling with exponential backoff. A client that has just disconnected
@@ -29,37 +29,33 @@ const LEAVING_MS_MAX = 5000;
 const FIRST_PAUSE_MS = 1;
 const PAUSE_MS_MAX = 100;
 
-/**
- * Runs a database statement. `isFirst` means that it starts its transaction, and is not part of a multi-statement
- * message.
- */
-export function runDatabaseStatement(
+export function* runDatabaseStatement(
   ctx: SessionContext,
-  { editor, block }: { readonly editor: SchemaEditor; readonly block: TransactionBlock },
+  job: Job,
   statement: DatabaseStatement,
-  isFirst: boolean,
-): Steps<void> {
-  if (!isFirst && statement.kind !== 'alter database') {
-    const message = `${statement.kind.toUpperCase()} cannot run inside a transaction block`;
-    throw new SqlError(SQLSTATE.ACTIVE_SQL_TRANSACTION, message);
-  }
-  const ports = {
-    waitForOtherSessions: (database: number, isForced: boolean) =>
-      waitForOtherSessions(ctx, database, isForced),
-    lockRoles: () => wait(block.txn.lockTable(ROLES_ID, editor.ports.lock)),
-  };
-  return changeDatabase(editor, ports, statement);
-}
-
-/** Commits CREATE DATABASE and DROP DATABASE immediately, regardless of what the client sends before the next Sync. */
-export function* endDatabaseStatement(
-  ctx: SessionContext,
-  { kind }: DatabaseStatement,
   mode: RunMode,
-): Steps<void> {
-  if (kind === 'alter database') return;
-  yield* commitBlock(ctx);
-  mode.pin();
+): Steps<string> {
+  const tag = statement.kind.toUpperCase();
+  const isOwnTransaction = statement.kind !== 'alter database';
+  // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
+  const isFirst = ctx.block === undefined && (mode.isAlone || job.portal !== undefined);
+  const apply = (editor: SchemaEditor): Steps<void> => {
+    if (isOwnTransaction && !isFirst) throw insideTransactionBlock(tag);
+    const { txn } = must(ctx.block);
+    const ports = {
+      waitForOtherSessions: (database: number, isForced: boolean) =>
+        waitForOtherSessions(ctx, database, isForced),
+      lockRoles: () => wait(txn.lockTable(ROLES_ID, editor.ports.lock)),
+    };
+    return changeDatabase(editor, ports, statement);
+  };
+  yield* runSchemaChange(ctx, job, mode, { tag, apply });
+  if (isOwnTransaction) {
+    // Commit immediately, regardless of what the client sends before the next Sync.
+    yield* commitBlock(ctx);
+    mode.pin();
+  }
+  return tag;
 }
 
 function* waitForOtherSessions(

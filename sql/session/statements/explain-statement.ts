@@ -10,25 +10,27 @@ import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { Explain } from '../../parser/ast/ast-statement.ts';
 import type { Analysis } from '../../plan/explain/explain-facts.ts';
 import type { Instruments } from '../../plan/explain/measured-node.ts';
-import type { Plan, PlannedStatement } from '../../plan/statement-planner.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { PlannedStatement } from '../../parser/planned-statement.ts';
 import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { JSON_TYPE } from '../../types/sql-type.ts';
 import type { ExplainOptions } from '../run/explain-options.ts';
 import { explainOptions } from '../run/explain-options.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
-import { plannedOf, sourceOf } from '../run/planned-runner.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
+import { sourceOf } from '../run/planned-runner.ts';
 import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../session-context.ts';
 import { textColumn } from './setting-statements.ts';
-import type { Runner } from './sql-prepared.ts';
+import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
-import type { Job, RunMode } from './statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 
-interface Call<Statement> {
+interface Call {
   readonly job: Job;
-  readonly statement: Statement;
+  readonly statement: PlannedStatement;
   readonly mode: RunMode;
 }
 
@@ -37,18 +39,11 @@ interface Analyzed {
   readonly analysis: Analysis;
 }
 
-export function* explain(
-  ctx: SessionContext,
-  planned: PlannedRunner,
-  runner: Pick<Runner, 'describe'>,
-  { job: own, statement: whole, mode }: Call<Explain>,
-): Steps<string> {
+export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode): Steps<string> {
+  const { ctx, planned } = runner;
   const options = explainOptions(own.text, whole.options);
   const inner = whole.statement;
-  const job =
-    inner.kind === 'execute'
-      ? ((yield* executedJob(ctx, runner, { job: own, statement: inner })) ?? own)
-      : own;
+  const job = inner.kind === 'execute' ? ((yield* executedJob(runner, inner, own)) ?? own) : own;
   const statement = job === own ? explainedPart(whole) : plannedOf(job.parsed.statement);
   if (statement === undefined) throw notSupported('EXPLAIN of this statement is not supported');
   if (options.isAnalyzed && whole.statement.kind === 'create table as') {
@@ -127,7 +122,7 @@ function* metered(
 
 function* analyze(
   planned: PlannedRunner,
-  { job, statement, mode }: Call<PlannedStatement>,
+  { job, statement, mode }: Call,
   once: { readonly instruments: Instruments; readonly values: Job['parameters'] | undefined },
 ): Steps<Analyzed> {
   const { clock, meter } = once.instruments;

@@ -14,7 +14,7 @@ import type { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { execPorts } from '../run/execution.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import type { RunMode } from './statement-runner.ts';
+import type { RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 
 /** Interval at which the build lock is renewed, in case it was lost in a leader failure. */

@@ -9,15 +9,19 @@ import type { Analyze, Vacuum } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { resolveMaintenanceTargets, withCatalog } from '../table-lookup.ts';
 import { mayMaintain, owns, ownsDatabase } from './privilege-checks.ts';
-import { runSchemaStatement } from './schema-statements.ts';
-import type { Job, RunMode } from './statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import { analyzeRelations } from '../../schema/analyze.ts';
+import { requireNoTransactionBlock } from './block-checks.ts';
+import { runSchemaChange } from './schema-changes.ts';
 
 export function* maintain(
   ctx: SessionContext,
   job: Job,
   { kind, options, tables }: Analyze | Vacuum,
   mode: RunMode,
-): Steps<void> {
+): Steps<string> {
+  const tag = kind.toUpperCase();
+  if (kind === 'vacuum') requireNoTransactionBlock(ctx, tag);
   const relations: RelationDescriptor[] = [];
   yield* resolveMaintenanceTargets(ctx, tables, (relation) => {
     if (mayMaintain(ctx, relation, kind)) relations.push(relation);
@@ -39,10 +43,15 @@ export function* maintain(
       : (yield* storedTableIds(ctx, relations, tables.length > 0)).map(tableSpan);
     if (spans?.length !== 0) yield* wait(ctx.shared.kv.space.vacuum(spans, ctx.signal));
   }
-  if (!isAnalyzing) return;
+  if (!isAnalyzing) return tag;
   const nowMs = ctx.time.statementMs;
-  yield* runSchemaStatement(ctx, job, { kind: 'analyze', relations, nowMs }, mode);
+  yield* runSchemaChange(ctx, job, mode, {
+    tag: 'ANALYZE',
+    isAllowedReadOnly: true,
+    apply: (editor) => analyzeRelations(editor, { relations, nowMs }),
+  });
   for (const { id } of relations) ctx.shared.changes.forget(id);
+  return tag;
 }
 
 /**

@@ -15,9 +15,15 @@ import {
   isAt,
 } from '../../../src/base/kv/leader-preference.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { columnById, indexSpan, keyColumnsOf, codecOf } from '../../exec/tables/table-codec.ts';
+import {
+  columnById,
+  indexSpan,
+  keyColumnsOf,
+  codecOf,
+  ordinalsOf,
+} from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
@@ -27,6 +33,11 @@ import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
+import type { AlterTable, ShowRanges } from '../../parser/ast/ast-schema.ts';
+import type { Job } from '../run/job.ts';
+import { SessionEvalContext } from '../session-eval-context.ts';
+import { findTable } from '../table-lookup.ts';
+import { requireOwner, requireSuperuser } from './privilege-checks.ts';
 
 export const RANGE_COLUMNS: readonly ResultColumn[] = [
   { name: 'range_id', type: INT8, tableId: 0, columnNumber: 0 },
@@ -43,10 +54,17 @@ export const RANGE_COLUMNS: readonly ResultColumn[] = [
 /** Runs SHOW RANGES for one table, or for the whole cluster if `table` is undefined. */
 export function* showRanges(
   ctx: SessionContext,
-  table: TableDescriptor | undefined,
+  statement: ShowRanges,
   sink: ResultSink,
 ): Steps<string> {
-  if (table !== undefined) requirePermanentTable(table);
+  if (statement.index !== undefined) throw notSupported('SHOW RANGES FROM INDEX is not supported');
+  const table = statement.table && (yield* findTable(ctx, statement.table));
+  // Range boundaries reveal key values, so only the table's owner or a superuser may see them.
+  if (table === undefined) requireSuperuser(ctx);
+  else {
+    requireOwner(ctx, table);
+    requirePermanentTable(table);
+  }
   const span: Span = table === undefined ? { start: KEY_MIN, end: KEY_MAX } : tableSpan(table.id);
   const ranges = yield* wait(ctx.shared.kv.cluster.showRanges(span, ctx.signal));
   // Leader preferences cannot be read while the first range has no leader. The ranges are then shown without them.
@@ -79,6 +97,7 @@ export function* transferLeader(
   ctx: SessionContext,
   statement: { readonly rangeId: number; readonly nodeId: number },
 ): Steps<string> {
+  requireSuperuser(ctx);
   const isNode = statement.nodeId > 0 && statement.nodeId < 65536;
   if (!isNode || statement.rangeId <= 0) {
     throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'range and node IDs must be at least 1');
@@ -106,7 +125,7 @@ export function* transferLeader(
 }
 
 /** Splits a table's ranges. Each row gives values for the leading columns of the primary key. */
-export function* splitTable(
+function* splitTable(
   ctx: SessionContext,
   table: TableDescriptor,
   rows: readonly (readonly Datum[])[],
@@ -182,4 +201,32 @@ export function formatRangeKey(
     shown.push(value === null ? 'NULL' : encodeText(type, value, format));
   }
   return `(${shown.join(', ')})`;
+}
+
+/** Runs ALTER TABLE ... SPLIT AT VALUES. The splits are not transactional. */
+export function* runAlterSplit(
+  ctx: SessionContext,
+  job: Job,
+  statement: AlterTable,
+): Steps<string> {
+  const table = yield* findTable(ctx, statement.table);
+  requireOwner(ctx, table);
+  const ordinals = ordinalsOf(table, table.primary);
+  const evalContext = new SessionEvalContext(ctx);
+  const rows: Datum[][] = [];
+  for (const action of statement.actions) {
+    if (action.kind !== 'split at')
+      throw notSupported('SPLIT AT cannot be combined with other ALTER TABLE actions');
+    for (const row of action.rows) {
+      rows.push(
+        row.map((expr, i) => {
+          const type = table.columns[ordinals[i] ?? 0]?.type;
+          if (type === undefined)
+            throw notSupported('SPLIT AT is not supported on a table without columns');
+          return ctx.shared.planner.constant(expr, type, job.text)(evalContext);
+        }),
+      );
+    }
+  }
+  return yield* splitTable(ctx, table, rows);
 }

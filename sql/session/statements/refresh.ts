@@ -17,27 +17,28 @@ import type { PlannedRunner } from '../run/planned-runner.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import { runSchemaStatement } from './schema-statements.ts';
-import type { Job, RunMode } from './statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { nameRemover } from '../../binder/named-oids.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowStream } from '../run/portal.ts';
+import { materialize } from '../../schema/materialized-views.ts';
+import { runSchemaChange } from './schema-changes.ts';
+import type { Runner } from './runner.ts';
 
 export function* runMaterialized(
-  ctx: SessionContext,
-  planned: PlannedRunner,
-  {
-    job,
-    statement,
-    mode,
-  }: { readonly job: Job; readonly statement: CreateTableAs | Refresh; readonly mode: RunMode },
+  { ctx, planned }: Runner,
+  statement: CreateTableAs | Refresh,
+  job: Job,
+  mode: RunMode,
 ): Steps<string> {
   const isRefresh = statement.kind === 'refresh';
-  const kind = isRefresh ? 'refresh materialized view' : 'create materialized view';
   const ready: TableDescriptor[] = [];
   const onReady = (view: TableDescriptor): void => void ready.push(view);
-  const tag = yield* runSchemaStatement(ctx, job, { kind, statement, onReady }, mode);
+  const tag = yield* runSchemaChange(ctx, job, mode, {
+    tag: isRefresh ? 'REFRESH MATERIALIZED VIEW' : 'CREATE MATERIALIZED VIEW',
+    apply: (editor) => materialize(editor, { statement, onReady }),
+  });
   const view = ready.at(-1);
   if (view === undefined) return tag;
   const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;

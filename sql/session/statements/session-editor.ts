@@ -10,7 +10,7 @@ import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { settingOf } from './setting-statements.ts';
-import type { Job } from './statement-runner.ts';
+import type { Job } from '../run/job.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { checkBody } from '../routines/routine-statements.ts';
 import type { Steps } from '../../../src/base/steps.ts';

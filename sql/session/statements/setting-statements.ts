@@ -1,5 +1,4 @@
 /** SET, RESET, SHOW and DISCARD. */
-import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
@@ -19,14 +18,22 @@ import { isUserSetting } from '../session-user.ts';
 import { timeZoneValue } from '../settings/time-settings.ts';
 import { isTransactionMode, setMode } from '../settings/transaction-modes.ts';
 import { denied } from '../../catalog/roles/denials.ts';
+import type { RunMode } from '../run/job.ts';
+import { requireNoTransactionBlock } from './block-checks.ts';
 
 /** Settings whose value is a list of names. Each name is quoted if necessary. */
 const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
 
-export function setVariable(ctx: SessionContext, statement: SetVariable, sink: ResultSink): string {
+/** Opens the implicit transaction of a multi-statement message, so that an error in a later statement undoes this one. */
+export function joinMessage(ctx: SessionContext, { isAlone }: RunMode): void {
+  if (!isAlone) ctx.block ??= ctx.newBlock(false);
+}
+
+export function setVariable(ctx: SessionContext, statement: SetVariable, mode: RunMode): string {
+  joinMessage(ctx, mode);
   const isLocal = statement.scope === 'local';
   if (isLocal && ctx.block === undefined) {
-    ctx.notice(sink, {
+    ctx.notice(mode.sink, {
       severity: 'WARNING',
       sqlState: SQLSTATE.NO_ACTIVE_SQL_TRANSACTION,
       message: 'SET LOCAL can only be used in transaction blocks',
@@ -89,15 +96,20 @@ export function settingOf(
   return { name, value };
 }
 
-export function resetVariable(ctx: SessionContext, statement: ResetVariable): string {
+export function resetVariable(
+  ctx: SessionContext,
+  statement: ResetVariable,
+  mode: RunMode,
+): string {
+  joinMessage(ctx, mode);
   if (statement.name === undefined) ctx.settings.resetAll();
   else changeSetting(ctx, statement.name, undefined, false);
   return 'RESET';
 }
 
 export function* showVariable(
-  statement: ShowVariable,
   ctx: SessionContext,
+  statement: ShowVariable,
   sink: ResultSink,
 ): Steps<string> {
   if (statement.name === undefined) {
@@ -119,14 +131,10 @@ export function showColumns(statement: ShowVariable): readonly ResultColumn[] {
   return [textColumn(settingDefinition(statement.name)?.name ?? statement.name)];
 }
 
-export function* discard(ctx: SessionContext, statement: Discard): Steps<string> {
+export function* discard(ctx: SessionContext, statement: Discard, mode: RunMode): Steps<string> {
+  mode.pin();
   if (statement.what === 'all') {
-    if (ctx.block?.isExplicit === true) {
-      throw new SqlError(
-        SQLSTATE.ACTIVE_SQL_TRANSACTION,
-        'DISCARD ALL cannot run inside a transaction block',
-      );
-    }
+    requireNoTransactionBlock(ctx, 'DISCARD ALL');
     ctx.portals.closeIdle();
     ctx.settings.set('session_authorization', undefined, false);
     ctx.settings.resetAll();

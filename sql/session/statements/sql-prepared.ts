@@ -5,49 +5,39 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import type { FindType } from '../../catalog/catalog-names.ts';
 import { resolveTypeName } from '../../catalog/type-names.ts';
-import { withModifier } from '../../types/sql-type.ts';
+import { withModifier, UNKNOWN } from '../../types/sql-type.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Deallocate, Execute, Prepare } from '../../parser/ast/ast-statement.ts';
 import type { TypeName } from '../../parser/ast/ast.ts';
-import { UNKNOWN } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
-import { keepPrepared, requirePrepared } from '../run/prepared-statement.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
 import { typesFor } from '../table-lookup.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import type { Job, RunMode } from './statement-runner.ts';
+import type { Job, RunMode } from '../run/job.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Datum } from '../../types/datum.ts';
 import { parsedText } from '../run/long-texts.ts';
+import type { Runner } from './runner.ts';
 
 /** Estimated size of a statement's syntax tree and plan, per character of its text. */
 const BYTES_PER_CHARACTER = 64;
 
-/** The part of `StatementRunner` that is needed to describe and run a prepared statement. */
-export interface Runner {
-  describe(prepared: PreparedStatement): Steps<PreparedDescription>;
-  run(job: Job, mode: RunMode): Steps<string | undefined>;
-}
-
 export function* prepareFromSql(
-  ctx: SessionContext,
   runner: Runner,
-  job: Job,
   statement: Prepare,
+  job: Job,
+  mode: RunMode,
 ): Steps<string> {
-  yield* keepPrepared(ctx, statement.name, preparedOf(ctx, runner, job, statement));
+  mode.pin();
+  yield* runner.ctx.prepared.keep(statement.name, preparedOf(runner, statement, job));
   return 'PREPARE';
 }
 
-function* preparedOf(
-  ctx: SessionContext,
-  runner: Runner,
-  job: Job,
-  statement: Prepare,
-): Steps<PreparedStatement> {
+function* preparedOf(runner: Runner, statement: Prepare, job: Job): Steps<PreparedStatement> {
+  const { ctx } = runner;
   const text = job.text.slice(statement.statementStart, statement.statementEnd);
   const [parsed] = yield* parsedText(ctx, text);
   const declaredTypes: SqlType[] = [];
@@ -80,27 +70,30 @@ function parameterType(type: TypeName, text: string, types: FindType): SqlType {
 }
 
 export function* executePrepared(
-  ctx: SessionContext,
   runner: Runner,
-  call: { readonly job: Job; readonly statement: Execute; readonly mode: RunMode },
+  statement: Execute,
+  own: Job,
+  mode: RunMode,
 ): Steps<string | undefined> {
-  const job = yield* executedJob(ctx, runner, call);
-  return job === undefined ? 'EXECUTE' : yield* runner.run(job, call.mode);
+  const job = yield* executedJob(runner, statement, own);
+  return job === undefined ? 'EXECUTE' : yield* runner.run(job, mode);
+}
+
+export function* describeExecute(runner: Runner, { name }: Execute): Steps<PreparedDescription> {
+  const named = runner.ctx.prepared.get(name);
+  return { columns: named && (yield* runner.describe(named)).columns, parameterTypes: [] };
 }
 
 /**
  * Evaluates the arguments of EXECUTE, and returns the job for the prepared statement. Returns undefined if that
  * statement is empty.
  */
-export function* executedJob(
-  ctx: SessionContext,
-  runner: Pick<Runner, 'describe'>,
-  { statement, job }: { readonly job: Job; readonly statement: Execute },
-): Steps<Job | undefined> {
+export function* executedJob(runner: Runner, statement: Execute, job: Job): Steps<Job | undefined> {
+  const { ctx } = runner;
   const { name } = statement;
   // A replay runs the same statement, even if the name has been deallocated or reused since.
   const bytes = BYTES_PER_CHARACTER * (ctx.prepared.get(name)?.text.length ?? 0);
-  const prepared = ctx.recorder.draw(`prepared ${name}`, () => requirePrepared(ctx, name), bytes);
+  const prepared = ctx.recorder.draw(`prepared ${name}`, () => ctx.prepared.mustGet(name), bytes);
   const { parameterTypes } = yield* runner.describe(prepared);
   if (statement.args.length !== parameterTypes.length) {
     throw new SqlError(
@@ -119,12 +112,13 @@ export function* executedJob(
   return parsed === undefined ? undefined : { text, parsed, parameters, prepared };
 }
 
-export function deallocate(ctx: SessionContext, statement: Deallocate): string {
+export function deallocate(ctx: SessionContext, statement: Deallocate, mode: RunMode): string {
+  mode.pin();
   if (statement.name === undefined) {
     ctx.prepared.clear();
     return 'DEALLOCATE ALL';
   }
-  requirePrepared(ctx, statement.name);
+  ctx.prepared.mustGet(statement.name);
   ctx.prepared.delete(statement.name);
   return 'DEALLOCATE';
 }

@@ -15,7 +15,7 @@ import { lockOptions } from '../run/execution.ts';
 import { requireLockPrivilege } from './privilege-checks.ts';
 import type { SessionContext } from '../session-context.ts';
 import { findTable } from '../table-lookup.ts';
-import { requireTransactionBlock } from './transaction-statements.ts';
+import { requireTransactionBlock } from './block-checks.ts';
 import { childIdsOf } from '../../catalog/inheritance-tree.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */

@@ -20,13 +20,14 @@ import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { Job } from './statement-runner.ts';
-import { changeSetting } from './setting-statements.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import { changeSetting, joinMessage } from './setting-statements.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { findSnapshot } from '../exported-snapshots.ts';
+import { requireTransactionBlock } from './block-checks.ts';
 
 export function begin(
   ctx: SessionContext,
@@ -128,6 +129,16 @@ export function* rollback(
   return 'ROLLBACK';
 }
 
+export function savepoint(ctx: SessionContext, name: string): string {
+  requireTransactionBlock(ctx, 'SAVEPOINT').savepoint(name, ctx.settings);
+  return 'SAVEPOINT';
+}
+
+export function releaseSavepoint(ctx: SessionContext, name: string): string {
+  requireTransactionBlock(ctx, 'RELEASE SAVEPOINT').release(name, ctx.settings);
+  return 'RELEASE';
+}
+
 export function* rollbackToSavepoint(ctx: SessionContext, name: string): Steps<string> {
   const block = requireTransactionBlock(ctx, 'ROLLBACK TO SAVEPOINT');
   block.rollbackTo(name, ctx.settings);
@@ -152,26 +163,16 @@ function beginChained(ctx: SessionContext, modes: TransactionModes): void {
   must(ctx.block).chainedModes = modesOf(ctx);
 }
 
-/**
- * Returns the explicit transaction block, or the transaction of the running routine. Otherwise fails with 25P01, naming
- * `statement`.
- */
-export function requireTransactionBlock(ctx: SessionContext, statement: string): TransactionBlock {
-  const { block } = ctx;
-  if (block !== undefined && (block.isExplicit || ctx.routines.isRunning)) return block;
-  throw new SqlError(
-    SQLSTATE.NO_ACTIVE_SQL_TRANSACTION,
-    `${statement} can only be used in transaction blocks`,
-  );
-}
-
-export function setTransaction(
+export function* setTransaction(
   ctx: SessionContext,
   { text }: Pick<Job, 'text'>,
   statement: SetTransaction,
-  sink: ResultSink,
-): string {
-  const { modes } = statement;
+  mode: RunMode,
+): Steps<string> {
+  const { modes, snapshot } = statement;
+  const { sink } = mode;
+  joinMessage(ctx, mode);
+  if (snapshot !== undefined) return yield* importSnapshot(ctx, snapshot, sink);
   if (statement.isSessionDefault) {
     if (modes.asOf !== undefined) {
       throw notSupported('AS OF SYSTEM TIME can be set for a transaction, but not for a session');
@@ -188,7 +189,7 @@ export function setTransaction(
 }
 
 /** SET TRANSACTION SNAPSHOT */
-export function* importSnapshot(ctx: SessionContext, id: string, sink: ResultSink): Steps<string> {
+function* importSnapshot(ctx: SessionContext, id: string, sink: ResultSink): Steps<string> {
   const { block } = ctx;
   if (block === undefined) {
     warn(ctx, sink, '25P01', 'SET TRANSACTION can only be used in transaction blocks');

@@ -2,25 +2,10 @@
  * Reports a session's executed statements to `StatementStats`. Callers first check that statement statistics are
  * enabled.
  */
-import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { Portal } from '../run/portal.ts';
 import type { SessionContext } from '../session-context.ts';
-import type { Job } from '../statements/statement-runner.ts';
-
-/**
- * Statement kinds whose constants are removed from the recorded text. Role statements are included because they may
- * contain passwords.
- */
-const WITHOUT_CONSTANTS = new Set<Statement['kind']>([
-  'query',
-  'insert',
-  'update',
-  'delete',
-  'merge',
-  'execute',
-  'create role',
-  'alter role',
-]);
+import type { Job } from '../run/job.ts';
+import { statementKind } from '../statements/statement-kinds.ts';
 
 interface Spent {
   readonly ms: number;
@@ -54,7 +39,8 @@ export function recordJob(
   { tag, maxRows, ms }: { tag: string | undefined; maxRows: number; ms: number },
 ): void {
   const { statement, start, end } = parsed;
-  if (statement.kind === 'prepare' || statement.kind === 'deallocate') return;
+  const { statistics } = statementKind(statement.kind);
+  if (statistics === 'omitted') return;
   const before = (portal && soFar.get(portal)) ?? { ms: 0, rows: 0 };
   const rows = tag === undefined ? maxRows : rowsOf(tag);
   const spent = { ms: before.ms + ms, rows: before.rows + rows };
@@ -63,7 +49,7 @@ export function recordJob(
     return;
   }
   const named = statement.kind === 'execute' ? ctx.prepared.get(statement.name) : undefined;
-  count(ctx, named?.text ?? text.slice(start, end), !WITHOUT_CONSTANTS.has(statement.kind), spent);
+  count(ctx, named?.text ?? text.slice(start, end), statistics === 'verbatim', spent);
 }
 
 function count(ctx: SessionContext, text: string, isVerbatim: boolean, { ms, rows }: Spent): void {

@@ -1,0 +1,97 @@
+/**
+ * The Parse and Bind messages, which create prepared statements and portals. The unnamed statement and portal are
+ * replaced silently. A named one must be closed before its name is reused.
+ */
+import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { UNKNOWN } from '../../types/sql-type.ts';
+import { typeWithOid } from '../table-lookup.ts';
+import { Portal } from './portal.ts';
+import type { ResultSink } from '../session-api.ts';
+import type { SessionContext } from '../session-context.ts';
+import { parsedText } from './long-texts.ts';
+import type { PreparedStatement } from './prepared-statement.ts';
+import { statementKind } from '../statements/statement-kinds.ts';
+import type { Runner } from '../statements/runner.ts';
+
+interface ParseMessage {
+  readonly name: string;
+  readonly text: string;
+  readonly typeOids: readonly number[];
+  readonly sink: Pick<ResultSink, 'notice'> | undefined;
+}
+
+export function* prepareStatement(runner: Runner, source: ParseMessage): Steps<void> {
+  const { ctx } = runner;
+  const preparing = preparedOf(runner, source);
+  if (source.name !== '') return yield* ctx.prepared.keep(source.name, preparing);
+  // The previous unnamed statement is discarded even if preparing the new one fails.
+  ctx.prepared.delete('');
+  ctx.prepared.add('', yield* preparing, 0);
+}
+
+function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatement> {
+  const { ctx } = runner;
+  const { text } = source;
+  const statements = yield* parsedText(ctx, text);
+  if (source.sink !== undefined) ctx.reportTruncatedNames(source.sink, statements);
+  if (statements.length > 1) {
+    throw new SqlError(
+      SQLSTATE.SYNTAX_ERROR,
+      'cannot insert multiple commands into a prepared statement',
+    );
+  }
+  checkFailed(ctx, statements[0]);
+  const declaredTypes: (SqlType | undefined)[] = [];
+  for (const oid of source.typeOids) {
+    const isOpen = oid === 0 || oid === UNKNOWN.oid;
+    const type = isOpen ? undefined : yield* typeWithOid(ctx, oid);
+    if (!isOpen && type === undefined) {
+      throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `type with OID ${oid} does not exist`);
+    }
+    declaredTypes.push(type);
+  }
+  const prepared: PreparedStatement = {
+    text,
+    parsed: statements[0],
+    typeOids: source.name === '' ? source.typeOids : undefined,
+    declaredTypes,
+    description: undefined,
+    ready: undefined,
+    key: undefined,
+  };
+  // Nothing is planned in a failed transaction block, since only COMMIT and ROLLBACK can run there.
+  if (ctx.block?.isFailed !== true) yield* runner.describe(prepared);
+  return prepared;
+}
+
+/** In a failed transaction block, rejects every statement except COMMIT, ROLLBACK and ROLLBACK TO SAVEPOINT. */
+export function checkFailed(ctx: SessionContext, parsed: ParsedStatement | undefined): void {
+  if (ctx.block?.isFailed !== true) return;
+  if (parsed === undefined || !statementKind(parsed.statement.kind).isAllowedInFailedBlock) {
+    throw inFailedTransaction();
+  }
+}
+
+export function bindPortal(
+  ctx: SessionContext,
+  source: {
+    readonly portal: string;
+    readonly statement: string;
+    readonly parameters: readonly Datum[];
+  },
+): void {
+  const prepared = ctx.prepared.mustGet(source.statement);
+  checkFailed(ctx, prepared.parsed);
+  ctx.portals.add(new Portal(source.portal, prepared, source.parameters));
+}
+
+export function requirePortal(ctx: SessionContext, name: string): Portal {
+  const portal = ctx.portals.get(name);
+  if (portal !== undefined) return portal;
+  throw new SqlError(SQLSTATE.INVALID_CURSOR_NAME, `portal "${name}" does not exist`);
+}

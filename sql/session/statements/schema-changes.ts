@@ -1,0 +1,71 @@
+/** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { propagateToChildren } from '../../schema/inheritance-propagation.ts';
+import type { NamedBuild } from '../../schema/index-build.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { completeIndex } from './index-completion.ts';
+import type { Notice } from '../../errors/notice.ts';
+import type { SessionContext } from '../session-context.ts';
+import { restarting } from '../run/statement-restart.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import { sequenceNames } from '../table-lookup.ts';
+import { makeEditor } from './session-editor.ts';
+import { noParameter } from '../../parser/parse.ts';
+import { requireNoTransactionBlock } from './block-checks.ts';
+
+interface SchemaChange {
+  readonly tag: string;
+  /** Changes the catalog. It is called again if the statement restarts. */
+  readonly apply: (editor: SchemaEditor) => Steps<void>;
+  readonly isConcurrent?: boolean;
+  /** True if the statement may have parameters, because none of its expressions is stored. */
+  readonly allowsParameters?: boolean;
+  /** True if it changes no user data, so that a read-only transaction may run it. A historical one still may not. */
+  readonly isAllowedReadOnly?: boolean;
+}
+
+/** Returns the command tag. */
+export function* runSchemaChange(
+  ctx: SessionContext,
+  job: Job,
+  mode: RunMode,
+  {
+    tag,
+    apply,
+    isConcurrent = false,
+    allowsParameters = false,
+    isAllowedReadOnly = false,
+  }: SchemaChange,
+): Steps<string> {
+  if (job.parsed.parameterCount > 0 && !allowsParameters) throw noParameter(job.text, job.parsed);
+  const isAlone = ctx.block === undefined && mode.isAlone;
+  if (isConcurrent) requireNoTransactionBlock(ctx, `${tag} CONCURRENTLY`);
+  ctx.block ??= ctx.newBlock(false);
+  const { block } = ctx;
+  if (block.isReadOnly && (!isAllowedReadOnly || block.asOf !== undefined)) {
+    throw new SqlError(
+      SQLSTATE.READ_ONLY_SQL_TRANSACTION,
+      `cannot execute ${tag} in a read-only transaction`,
+    );
+  }
+  const builds: NamedBuild[] = [];
+  const attempt = function* (): Steps<void> {
+    // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
+    const notices: Notice[] = [];
+    builds.length = 0;
+    ctx.sequences.begin(sequenceNames(ctx));
+    const editor = makeEditor(ctx, block, job, {
+      note: (notice) => notices.push(notice),
+      buildLater: isAlone ? (build) => builds.push(build) : undefined,
+    });
+    yield* ctx.routines.around([], apply(editor));
+    yield* propagateToChildren(editor);
+    for (const notice of notices) ctx.notice(mode.sink, notice);
+  };
+  yield* restarting(ctx, attempt);
+  if (block.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
+  for (const build of builds) yield* completeIndex(ctx, build, mode);
+  return tag;
+}

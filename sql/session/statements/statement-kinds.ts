@@ -1,0 +1,444 @@
+/**
+ * The table of statements: for each kind, how it runs, how it is described, and its traits. A kind of `Statement` that
+ * has no entry does not compile. The single-row routes (point-runner.ts) do not pass through this table.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { alterTableWithDescendants } from '../../schema/inheritance-alter.ts';
+import { commentOn } from '../../schema/comment.ts';
+import { createExtension, dropExtension } from '../../schema/extensions.ts';
+import { createTableWithInheritance } from '../../schema/inheritance-create.ts';
+import { alterDefaultPrivileges } from '../../schema/roles/default-privileges.ts';
+import { grantPrivileges } from '../../schema/roles/grants.ts';
+import { changeOwned } from '../../schema/roles/owned-objects.ts';
+import { alterSchemaOwner } from '../../schema/roles/owners.ts';
+import { alterRole, createRole, dropRole, grantRole } from '../../schema/roles/role-changes.ts';
+import { createView } from '../../schema/create-view.ts';
+import { alterCollation, createCollation } from '../../schema/collations.ts';
+import { alterType, createType } from '../../schema/user-types.ts';
+import { createIndex } from '../../schema/create-objects.ts';
+import { dropObjects, truncate } from '../../schema/drop-objects.ts';
+import { changePolicies } from '../../schema/policies.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { renameSchema } from '../../schema/rename-schema.ts';
+import { alterSequence, createSequence } from '../../schema/sequence-change.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
+import { runAlterSplit, RANGE_COLUMNS, showRanges, transferLeader } from './range-statements.ts';
+import { requireCheckpointPrivilege } from './privilege-checks.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
+import { runDatabaseStatement } from './database-statements.ts';
+import { alterStatistics, createStatistics } from '../../schema/column-groups.ts';
+import { cluster, reindex } from '../../schema/reindex.ts';
+import { createSchemaWith } from '../../schema/schema-elements.ts';
+import { createRoutine } from '../../schema/routines/create-routine.ts';
+import { alterRoutine, dropRoutines } from '../../schema/routines/routine-changes.ts';
+import { createDerived } from '../../schema/routines/create-derived.ts';
+import {
+  createTrigger,
+  dropTrigger,
+  renameTrigger,
+} from '../../schema/triggers/trigger-changes.ts';
+import { changeSearchObject } from '../../schema/search-objects.ts';
+import { runCopy } from './copy-statements.ts';
+import { createTableAs } from './create-table-as.ts';
+import { closeCursors, declareCursor, fetchFrom, fetchedColumns } from './cursor-statements.ts';
+import { explainOptions } from '../run/explain-options.ts';
+import { lockTables } from './table-locks.ts';
+import { explain, explainColumns, explainedPart } from './explain-statement.ts';
+import type { PreparedStatement } from '../run/prepared-statement.ts';
+import { maintain } from './maintenance.ts';
+import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
+import type { PlannedStatement } from '../../parser/planned-statement.ts';
+import type { PreparedDescription } from '../session-api.ts';
+import {
+  discard,
+  resetVariable,
+  setVariable,
+  showColumns,
+  showVariable,
+} from './setting-statements.ts';
+import { setConstraints } from './constraint-statements.ts';
+import { deallocate, executePrepared, prepareFromSql, describeExecute } from './sql-prepared.ts';
+import {
+  begin,
+  commit,
+  rollback,
+  rollbackToSavepoint,
+  setTransaction,
+  releaseSavepoint,
+  savepoint,
+} from './transaction-statements.ts';
+import { runMaterialized } from './refresh.ts';
+import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
+import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
+import { DEFAULT_TRAITS, QUERY_TRAITS } from './statement-traits.ts';
+import type { StatementTraits } from './statement-traits.ts';
+import { must } from '../../../src/base/assert.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
+import { runSchemaChange } from './schema-changes.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { Runner } from './runner.ts';
+
+type StatementsByKind = { [S in Statement as S['kind']]: S };
+type Kind = keyof StatementsByKind;
+
+interface Behavior<S> {
+  /** Returns the command tag, or undefined if the portal was suspended at its row limit. */
+  readonly run: (
+    runner: Runner,
+    statement: S,
+    job: Job,
+    mode: RunMode,
+  ) => string | Steps<string | undefined>;
+  /** Omitted if the statement has neither parameters nor result columns. */
+  readonly describe?: (
+    runner: Runner,
+    statement: S,
+    prepared: PreparedStatement,
+  ) => Steps<PreparedDescription>;
+  /** The catalog change that a DDL statement makes. CREATE SCHEMA applies those of its elements. */
+  readonly apply?: (editor: SchemaEditor, statement: S) => Steps<void>;
+}
+
+type StatementKind<S> = Behavior<S> & StatementTraits;
+
+export function statementKind<K extends Kind>(kind: K): StatementKind<StatementsByKind[K]> {
+  return STATEMENT_KINDS[kind];
+}
+
+function define<S>(declared: Behavior<S> & Partial<StatementTraits>): StatementKind<S> {
+  return { ...DEFAULT_TRAITS, ...declared };
+}
+
+/** Defines a DDL statement. Its command tag defaults to its kind in upper case. */
+function ddl<S extends Statement>(
+  apply: (editor: SchemaEditor, statement: S) => Steps<void>,
+  tagOf: (statement: S) => string = ({ kind }) => kind,
+): StatementKind<S> {
+  return define({
+    apply,
+    run: ({ ctx }, statement, job, mode) =>
+      runSchemaChange(ctx, job, mode, {
+        tag: tagOf(statement).toUpperCase(),
+        isConcurrent: 'concurrently' in statement && statement.concurrently,
+        apply: (editor) => apply(editor, statement),
+      }),
+  });
+}
+
+function applyElement(editor: SchemaEditor, element: Statement): Steps<void> {
+  return must(statementKind(element.kind).apply)(editor, element);
+}
+
+function routineTag({ kind, word }: { readonly kind: string; readonly word: string }): string {
+  return kind.replace('routine', word);
+}
+
+function returning(columns: PreparedDescription['columns']): Steps<PreparedDescription> {
+  return wait({ columns, parameterTypes: [] });
+}
+
+/** Describes a statement that has the parameters of the embedded statement `part`, but its own columns. */
+function* withParametersOf(
+  { planned }: Runner,
+  prepared: PreparedStatement,
+  part: PlannedStatement | undefined,
+  columns?: PreparedDescription['columns'],
+): Steps<PreparedDescription> {
+  if (part === undefined) return { columns, parameterTypes: [] };
+  return { columns, parameterTypes: (yield* planned.describe(prepared, part)).parameterTypes };
+}
+
+const QUERY = define<PlannedStatement>({
+  ...QUERY_TRAITS,
+  run: ({ planned }, statement, job, mode) => planned.run(job, statement, mode),
+  describe: ({ planned }, statement, prepared) => planned.describe(prepared, statement),
+});
+const CHANGE = define({ ...QUERY, dataStatement: 'with effects', isReadOnly: false });
+const DATABASE = define<DatabaseStatement>({
+  run: ({ ctx }, statement, job, mode) => runDatabaseStatement(ctx, job, statement, mode),
+});
+const MEMBERSHIP = define<AlterNode | AlterCluster>({
+  run: ({ ctx }, statement) => alterCluster(ctx, statement),
+});
+const ALTER_TABLE = ddl(alterTableWithDescendants, ({ objectType }) => `alter ${objectType}`);
+
+const SETTING = { replay: 'repeated', keepsBlockFresh: true } as const;
+const IN_BLOCK = { ...SETTING, inRoutine: 'transaction control' } as const;
+/** With AND CHAIN, COMMIT and ROLLBACK leave a new, unused transaction block. */
+const ENDS_BLOCK = { ...IN_BLOCK, replay: 'left out', isAllowedInFailedBlock: true } as const;
+/** Some drivers deallocate each statement after using it, which must not prevent a replay. */
+const PREPARING = {
+  replay: 'left out',
+  statistics: 'omitted',
+  inRoutine: 'session state',
+} as const;
+
+const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]> } = {
+  // Queries and DML
+  query: QUERY,
+  insert: CHANGE,
+  update: CHANGE,
+  delete: CHANGE,
+  merge: CHANGE,
+  copy: define({
+    inRoutine: 'copy',
+    run: ({ ctx, planned }, statement, job, mode) =>
+      runCopy(ctx, planned, { job, statement, mode }),
+  }),
+  explain: define({
+    isReadOnly: true,
+    run: explain,
+    describe: (runner, statement, prepared) => {
+      const columns = explainColumns(explainOptions(prepared.text, statement.options));
+      return withParametersOf(runner, prepared, explainedPart(statement), columns);
+    },
+  }),
+  call: define({
+    replay: 'repeated',
+    dataStatement: 'with effects',
+    isReadOnly: true,
+    run: ({ ctx }, statement, job, mode) => runCall(ctx, job, statement, mode),
+    describe: ({ ctx }, statement, prepared) =>
+      describeCall(ctx, { text: prepared.text, prepared }, statement),
+  }),
+  do: define({
+    replay: 'repeated',
+    run: ({ ctx }, statement, job, mode) => runDo(ctx, job, statement, mode),
+  }),
+
+  // Transactions
+  begin: define({
+    ...IN_BLOCK,
+    run: ({ ctx }, statement, job, { sink }) => begin(ctx, job, statement, sink),
+  }),
+  commit: define({
+    ...ENDS_BLOCK,
+    run: ({ ctx }, statement, _job, { sink }) => commit(ctx, statement, sink),
+  }),
+  rollback: define({
+    ...ENDS_BLOCK,
+    run: ({ ctx }, statement, _job, { sink }) => rollback(ctx, statement, sink),
+  }),
+  savepoint: define({ ...IN_BLOCK, run: ({ ctx }, { name }) => savepoint(ctx, name) }),
+  'release savepoint': define({
+    ...IN_BLOCK,
+    run: ({ ctx }, { name }) => releaseSavepoint(ctx, name),
+  }),
+  'rollback to savepoint': define({
+    replay: 'repeated',
+    inRoutine: 'transaction control',
+    isAllowedInFailedBlock: true,
+    run: ({ ctx }, { name }) => rollbackToSavepoint(ctx, name),
+  }),
+  'set transaction': define({
+    ...SETTING,
+    run: ({ ctx }, statement, job, mode) => setTransaction(ctx, job, statement, mode),
+  }),
+  'set constraints': define({
+    replay: 'repeated',
+    run: ({ ctx }, statement, _job, { sink }) => setConstraints(ctx, statement, sink),
+  }),
+  'lock table': define({
+    replay: 'repeated',
+    run: ({ ctx }, statement) => lockTables(ctx, statement),
+  }),
+
+  // Settings
+  set: define({
+    ...SETTING,
+    run: ({ ctx }, statement, _job, mode) => setVariable(ctx, statement, mode),
+  }),
+  reset: define({
+    ...SETTING,
+    run: ({ ctx }, statement, _job, mode) => resetVariable(ctx, statement, mode),
+  }),
+  show: define({
+    ...SETTING,
+    isReadOnly: true,
+    run: ({ ctx }, statement, _job, { sink }) => showVariable(ctx, statement, sink),
+    describe: (_runner, statement) => returning(showColumns(statement)),
+  }),
+  discard: define({
+    inRoutine: 'session state',
+    run: ({ ctx }, statement, _job, mode) => discard(ctx, statement, mode),
+  }),
+
+  // Prepared statements and cursors
+  prepare: define({ ...PREPARING, run: prepareFromSql }),
+  deallocate: define({
+    ...PREPARING,
+    run: ({ ctx }, statement, _job, mode) => deallocate(ctx, statement, mode),
+  }),
+  execute: define({
+    replay: 'repeated',
+    dataStatement: 'with effects',
+    statistics: 'without constants',
+    run: executePrepared,
+    describe: describeExecute,
+  }),
+  'declare cursor': define({
+    isReadOnly: true,
+    run: declareCursor,
+    describe: (runner, { query }, prepared) => withParametersOf(runner, prepared, query),
+  }),
+  fetch: define({
+    isReadOnly: true,
+    run: (runner, statement, _job, mode) => fetchFrom(runner, statement, mode),
+    describe: ({ ctx }, statement) => returning(fetchedColumns(ctx, statement)),
+  }),
+  close: define({ isReadOnly: true, run: ({ ctx }, statement) => closeCursors(ctx, statement) }),
+
+  // Notifications
+  listen: define({
+    replay: 'repeated',
+    inRoutine: 'session state',
+    run: ({ ctx }, { channel }) => {
+      ctx.notifications.listen(channel);
+      return 'LISTEN';
+    },
+  }),
+  unlisten: define({
+    replay: 'repeated',
+    inRoutine: 'session state',
+    run: ({ ctx }, { channel }) => {
+      ctx.notifications.unlisten(channel);
+      return 'UNLISTEN';
+    },
+  }),
+  notify: define({
+    replay: 'repeated',
+    run: ({ ctx }, { channel, payload = '' }) => {
+      ctx.notifications.notify(channel, payload);
+      return 'NOTIFY';
+    },
+  }),
+
+  // Relations
+  'create table': ddl(createTableWithInheritance),
+  'create table as': define({
+    run: (runner, statement, job, mode) =>
+      (statement.isMaterialized === true ? runMaterialized : createTableAs)(
+        runner,
+        statement,
+        job,
+        mode,
+      ),
+    describe: (runner, { query, isMaterialized }, prepared) =>
+      withParametersOf(runner, prepared, isMaterialized === true ? undefined : plannedOf(query)),
+  }),
+  refresh: define({ run: runMaterialized }),
+  'alter table': define({
+    run: (runner, statement, job, mode) =>
+      statement.actions.some(({ kind }) => kind === 'split at')
+        ? runAlterSplit(runner.ctx, job, statement)
+        : ALTER_TABLE.run(runner, statement, job, mode),
+  }),
+  truncate: ddl(truncate, () => 'truncate table'),
+  'create index': ddl(createIndex),
+  'create view': ddl(createView),
+  'create sequence': ddl(createSequence),
+  'alter sequence': ddl(alterSequence),
+  'create trigger': ddl(createTrigger),
+  'alter trigger': ddl(renameTrigger),
+  'drop trigger': ddl(dropTrigger),
+  'create policy': ddl(changePolicies),
+  'alter policy': ddl(changePolicies),
+  'drop policy': ddl(changePolicies),
+  'create statistics': ddl(createStatistics),
+  'alter statistics': ddl(alterStatistics),
+
+  // Types and routines
+  'create type': ddl(createType, ({ definition }) =>
+    definition.kind === 'domain' ? 'create domain' : 'create type',
+  ),
+  'alter type': ddl(alterType, ({ isDomain }) =>
+    isDomain === true ? 'alter domain' : 'alter type',
+  ),
+  'create collation': ddl(createCollation),
+  'alter collation': ddl(alterCollation),
+  'text search': ddl(
+    changeSearchObject,
+    ({ action, objectType }) => `${action.kind === 'create' ? 'create' : 'alter'} ${objectType}`,
+  ),
+  'create routine': ddl(createRoutine, routineTag),
+  'alter routine': ddl(alterRoutine, routineTag),
+  'drop routine': ddl(dropRoutines, routineTag),
+  'create aggregate': ddl(createDerived),
+  'create operator': ddl(createDerived),
+  'create cast': ddl(createDerived),
+
+  // Databases, schemas, extensions, and objects of any kind
+  'create database': define({ ...DATABASE, inRoutine: 'top level' }),
+  'alter database': DATABASE,
+  'drop database': define({ ...DATABASE, inRoutine: 'top level' }),
+  'create schema': ddl((editor, statement) => createSchemaWith(editor, statement, applyElement)),
+  'alter schema': ddl((editor, { name, owner }) => alterSchemaOwner(editor, name, owner)),
+  'rename schema': ddl(renameSchema, () => 'alter schema'),
+  'create extension': ddl(createExtension),
+  'drop extension': ddl(dropExtension),
+  drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
+  comment: ddl(commentOn),
+
+  // Roles and privileges. The text of CREATE ROLE and ALTER ROLE may contain a password.
+  'create role': define({ ...ddl(createRole), statistics: 'without constants' }),
+  'alter role': define({ ...ddl(alterRole), statistics: 'without constants' }),
+  'drop role': ddl(dropRole),
+  'grant role': ddl(grantRole, ({ isAlterGroup, isGrant }) =>
+    isAlterGroup ? 'alter role' : isGrant ? 'grant role' : 'revoke role',
+  ),
+  grant: ddl(grantPrivileges, ({ isGrant }) => (isGrant ? 'grant' : 'revoke')),
+  'alter default privileges': ddl(alterDefaultPrivileges),
+  'reassign owned': ddl(changeOwned),
+  'drop owned': ddl(changeOwned),
+
+  // Maintenance
+  vacuum: define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, job, mode) => maintain(ctx, job, statement, mode),
+  }),
+  analyze: define({ run: ({ ctx }, statement, job, mode) => maintain(ctx, job, statement, mode) }),
+  reindex: ddl(reindex),
+  cluster: ddl(cluster),
+  checkpoint: define({
+    run: ({ ctx }) => {
+      requireCheckpointPrivilege(ctx);
+      return 'CHECKPOINT';
+    },
+  }),
+
+  // Nodes and ranges
+  'show nodes': define({
+    run: ({ ctx }, _statement, _job, { sink }) => showNodes(ctx, sink),
+    describe: () => returning(NODE_COLUMNS),
+  }),
+  'show ranges': define({
+    run: ({ ctx }, statement, _job, { sink }) => showRanges(ctx, statement, sink),
+    describe: () => returning(RANGE_COLUMNS),
+  }),
+  'alter node': MEMBERSHIP,
+  'alter cluster': MEMBERSHIP,
+  'alter range transfer': define({ run: ({ ctx }, statement) => transferLeader(ctx, statement) }),
+
+  // Statements that are parsed only to be refused
+  'alter index split': define({
+    run: () => {
+      const hint = 'Use ALTER TABLE ... SPLIT AT instead.';
+      throw notSupported('splitting an index is not supported', hint);
+    },
+  }),
+  unsupported: define({
+    run: ({ ctx }, { phrase, missing }, _job, { sink }) => {
+      if (missing === undefined)
+        throw notSupported(`${phrase} is not supported`, HINTS.get(phrase));
+      const message = `${missing} does not exist, skipping`;
+      ctx.notice(sink, { severity: 'NOTICE', sqlState: '00000', message });
+      return phrase;
+    },
+  }),
+};
+
+const HINTS: ReadonlyMap<string, string> = new Map([
+  ['CREATE RULE', 'Use a trigger instead. On a view, use an INSTEAD OF trigger.'],
+]);

@@ -1,0 +1,48 @@
+/** What the session must know about a kind of statement, apart from how to run it. */
+
+export interface StatementTraits {
+  readonly isAllowedInFailedBlock: boolean;
+  /** True if it reads nothing but settings, so that its transaction block can still be retried transparently. */
+  readonly keepsBlockFresh: boolean;
+  /**
+   * What a replay of its transaction block does with it (TXN-21). `replayable-functions.ts` classifies functions.
+   *
+   * - `repeated`: a rollback undoes its effects. The statements and functions that it runs are checked separately.
+   * - `left out`: it reads no data, and a rollback does not undo it. It is forbidden unless the client sent it itself.
+   * - `forbidden`: it makes the block not replayable.
+   */
+  readonly replay: 'repeated' | 'left out' | 'forbidden';
+  /** The kind of data statement, whose reads may take reservations. A `query` can be stopped and run again. */
+  readonly dataStatement: 'query' | 'with effects' | undefined;
+  /** How `pg_stat_statements` records its text. */
+  readonly statistics: 'verbatim' | 'without constants' | 'omitted';
+  /**
+   * Whether a routine may run it. `session state` is refused only in a security-restricted operation, and the values
+   * after it are always refused.
+   */
+  readonly inRoutine: 'allowed' | 'session state' | 'transaction control' | 'copy' | 'top level';
+  /** True if it writes nothing itself, so that a function that is not volatile may run it. A plan is checked too. */
+  readonly isReadOnly: boolean;
+}
+
+/** The traits of a statement that declares none. */
+export const DEFAULT_TRAITS: StatementTraits = {
+  isAllowedInFailedBlock: false,
+  keepsBlockFresh: false,
+  replay: 'forbidden',
+  dataStatement: undefined,
+  statistics: 'verbatim',
+  inRoutine: 'allowed',
+  isReadOnly: false,
+};
+
+/** The traits of a query. The single-row routes use them for every statement, without looking up its kind. */
+export const QUERY_TRAITS: StatementTraits = {
+  isAllowedInFailedBlock: false,
+  keepsBlockFresh: false,
+  replay: 'repeated',
+  dataStatement: 'query',
+  statistics: 'without constants',
+  inRoutine: 'allowed',
+  isReadOnly: true,
+};
