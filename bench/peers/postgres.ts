@@ -36,6 +36,8 @@ export interface PostgresOptions {
   readonly port: number;
   /** Number of standbys. A commit waits for any one of them. */
   readonly standbys: 0 | 2;
+  /** The major version to run. The default is the newest that is installed. */
+  readonly version?: string;
 }
 
 interface Installation {
@@ -90,14 +92,14 @@ export class Postgres {
   }
 }
 
-export function whyNoPostgres(): string | undefined {
-  const found = findInstallation();
+export function whyNoPostgres(version?: string): string | undefined {
+  const found = findInstallation(version);
   return typeof found === 'string' ? found : undefined;
 }
 
 /** Starts PostgreSQL. On failure, rejects with a `QuorateError` that includes the server's output. */
 export async function startPostgres(options: PostgresOptions): Promise<Postgres> {
-  const installation = findInstallation();
+  const installation = findInstallation(options.version);
   if (typeof installation === 'string') throw new QuorateError('bench', installation);
   const { user } = installation;
   const { dir, remove } = temporaryDirectory('quorate-bench-postgres-');
@@ -120,10 +122,12 @@ export async function startPostgres(options: PostgresOptions): Promise<Postgres>
   }
 }
 
-function findInstallation(): Installation | string {
-  const directories = VERSIONS.map((version) => `/usr/lib/postgresql/${version}/bin`);
+function findInstallation(version: string | undefined): Installation | string {
+  const versions = version === undefined ? VERSIONS : [version];
+  const directories = versions.map((each) => `/usr/lib/postgresql/${each}/bin`);
   const initdb = findProgram('initdb', directories);
-  if (initdb === undefined) return 'PostgreSQL is not installed';
+  if (initdb === undefined)
+    return ['PostgreSQL', version, 'is not installed'].filter(Boolean).join(' ');
   const bin = path.dirname(fs.realpathSync(initdb));
   if (process.getuid?.() !== 0) return { bin, user: undefined };
   const line = /^postgres:[^:]*:(\d+):(\d+):/m.exec(fs.readFileSync('/etc/passwd', 'utf8'));

@@ -1,0 +1,211 @@
+/**
+ * Builds one object graph on PostgreSQL and on Quorate, tries every operation on both, and collects the differences.
+ *
+ * A difference that exists before any operation is reported once, and not again after each operation.
+ */
+import type { GraphObject, Operation } from './object-graphs-generator.ts';
+import { generateGraph, namesIn } from './object-graphs-generator.ts';
+import type { Observer } from './object-graphs-observer.ts';
+
+type Pair<T> = readonly [postgres: T, quorate: T];
+
+export interface Difference {
+  /** Differences with the same title are reported together. */
+  readonly title: string;
+  /** A psql script that shows the difference. */
+  readonly script: string;
+}
+
+const LINES_SHOWN_MAX = 6;
+/** How many users of an object are tried after each operation on it. Direct users come first. Schemas have no limit. */
+const PROBES_MAX = 5;
+
+/** Returns a form of a line that stays the same when objects are renamed or moved. */
+const identityOf = (line: string): string => line.replace(/_new|schema_\d+(?:_new)?\.?/g, '');
+
+/** Returns a form of a line that is the same for all objects of a kind. */
+const shapeOf = (line: string): string =>
+  line
+    .replace(/schema_\d+(?:_new)?\.| owner graphrole\w+/g, '')
+    .replace(/\w*[a-z]_\d+\w*(?:\[\])?(?:\([^)]*\))?/g, 'X')
+    .replace(/\b(?:id|amount|counter|link|head|tail|item)(?:_new)?\b/g, 'X')
+    .replace(/\b\d{1,3}\b/g, 'N');
+
+function mismatches([postgres, quorate]: Pair<readonly string[]>): string[] {
+  const only = (side: string, lines: readonly string[], others: ReadonlySet<string>): string[] =>
+    [...new Set(lines)].filter((line) => !others.has(line)).map((line) => `${side}: ${line}`);
+  return [
+    ...only('only PostgreSQL', postgres, new Set(quorate)).sort(),
+    ...only('only Quorate', quorate, new Set(postgres)).sort(),
+  ];
+}
+
+export class GraphComparison {
+  readonly #seed: number;
+  readonly #servers: Pair<Observer>;
+  readonly #objects: GraphObject[] = [];
+  readonly #differences: Difference[] = [];
+  /** The identities of the catalog lines, and the probes, that differ before any operation. */
+  readonly #known = new Set<string>();
+  /** The `CASCADE` forms of the operations that succeeded without it. They would repeat the same work. */
+  readonly #redundant = new Set<string>();
+
+  constructor(seed: number, servers: Pair<Observer>) {
+    this.#seed = seed;
+    this.#servers = servers;
+  }
+
+  async run(): Promise<readonly Difference[]> {
+    await this.#build();
+    await this.#compareInitialState();
+    for (const object of this.#objects)
+      for (const operation of object.operations) await this.#try(object, operation);
+    return this.#differences;
+  }
+
+  #both<T>(ask: (server: Observer) => Promise<T>): Promise<Pair<T>> {
+    return Promise.all([ask(this.#servers[0]), ask(this.#servers[1])]);
+  }
+
+  async #build(): Promise<void> {
+    const missing = new Set<string>();
+    for (const object of generateGraph(this.#seed)) {
+      missing.add(object.name);
+      if (namesIn(object.ddl).some((name) => name !== object.name && missing.has(name))) continue;
+      const [postgres, quorate] = await this.#both((each) => each.attempt(`begin; ${object.ddl}`));
+      const isCreated = postgres.error === undefined && quorate.error === undefined;
+      await this.#both((each) => each.rows(isCreated ? 'commit' : 'rollback'));
+      if (isCreated) {
+        missing.delete(object.name);
+        this.#objects.push(object);
+      } else {
+        const lines = [
+          `${postgres.error ?? 'succeeds'}, but Quorate: ${quorate.error ?? 'succeeds'}`,
+        ];
+        this.#report('creation', lines, [object.ddl]);
+      }
+    }
+  }
+
+  async #compareInitialState(): Promise<void> {
+    for (const aspect of ['objects', 'dependencies'] as const) {
+      for (const line of mismatches(await this.#both((each) => each[aspect]()))) {
+        this.#known.add(identityOf(line));
+        this.#report(`initial ${aspect}`, [line], []);
+      }
+    }
+    await this.#both((each) => each.rows('begin'));
+    for (const { probe } of this.#objects) {
+      if (probe === undefined) continue;
+      const lines = mismatches(await this.#both((each) => each.probe(probe)));
+      if (lines.length > 0) this.#known.add(probe);
+      this.#report('initial use', lines, [probe]);
+    }
+    await this.#both((each) => each.rows('rollback'));
+  }
+
+  async #try(object: GraphObject, operation: Operation): Promise<void> {
+    const { sql } = operation;
+    if (this.#redundant.has(sql)) return;
+    const [postgres, quorate] = await this.#both((each) => each.attempt(`begin; ${sql}`));
+    if (postgres.error === quorate.error) {
+      this.#report('messages', mismatches([postgres.lines, quorate.lines]), [sql], object);
+      if (postgres.error === undefined) {
+        this.#redundant.add(`${sql} cascade`);
+        await this.#compareSurvivors(object, operation);
+      }
+    } else {
+      const line = `${postgres.error ?? 'succeeds'}, but Quorate: ${quorate.error ?? 'succeeds'}`;
+      const details = mismatches([postgres.lines, quorate.lines]);
+      this.#report('outcome', [line, ...details], [sql], object);
+    }
+    await this.#both((each) => each.rows('rollback'));
+  }
+
+  /** Stops at the first aspect that differs, because the later ones would repeat its consequences. */
+  async #compareSurvivors(object: GraphObject, { sql, renames }: Operation): Promise<void> {
+    const unknown = (lines: Pair<string[]>): string[] =>
+      mismatches(lines).filter((line) => !this.#known.has(identityOf(line)));
+    const survivors = await this.#both((each) => each.objects());
+    if (this.#report('objects', unknown(survivors), [sql], object)) return;
+    if (/^comment | owner to /.test(sql)) return;
+    const names = new Set(survivors[0].flatMap(namesIn));
+    const distance = ({ ddl }: GraphObject): number => (namesIn(ddl).includes(object.name) ? 0 : 1);
+    const users = this.#usersOf(object).sort((a, b) => distance(a) - distance(b));
+    const probes = users.flatMap(({ name, probe }) =>
+      probe !== undefined && names.has(name) && !this.#known.has(probe) ? [probe] : [],
+    );
+    for (const original of [...new Set(probes)].slice(
+      0,
+      object.name.startsWith('schema') ? undefined : PROBES_MAX,
+    )) {
+      const probe =
+        renames === undefined
+          ? original
+          : original.replace(new RegExp(`${renames[0]}(?!\\w)`, 'g'), renames[1]);
+      const lines = mismatches(await this.#both((each) => each.probe(probe)));
+      if (this.#report('use', lines.reverse(), [sql, probe], object)) return;
+    }
+    const dependencies = await this.#both((each) => each.dependencies());
+    this.#report('dependencies', unknown(dependencies), [sql], object);
+  }
+
+  /** Returns the object, and those that use it or its table directly or indirectly. */
+  #usersOf(object: GraphObject): GraphObject[] {
+    const isPart = object.ddl.startsWith('alter table');
+    const names = new Set([object.name, ...(isPart ? namesIn(object.ddl).slice(1, 2) : [])]);
+    return this.#objects.filter(({ name, ddl }) => {
+      if (namesIn(ddl).some((each) => names.has(each))) names.add(name);
+      return names.has(name);
+    });
+  }
+
+  /** Returns the DDL of the named objects and of everything that they need. */
+  #ddlOf(wanted: readonly string[]): string[] {
+    const names = new Set(wanted);
+    const needed: string[] = [];
+    for (const { name, ddl } of [...this.#objects].reverse()) {
+      if (!names.has(name)) continue;
+      for (const each of namesIn(ddl)) names.add(each);
+      needed.unshift(ddl);
+    }
+    return needed;
+  }
+
+  /** Records a difference if there are any lines, and returns whether there are. */
+  #report(aspect: string, lines: string[], statements: string[], object?: GraphObject): boolean {
+    if (lines.length === 0) return false;
+    const shown = lines.slice(0, LINES_SHOWN_MAX);
+    const wanted = namesIn([...statements, ...shown].join(' '));
+    if (object !== undefined) {
+      // If the lines do not name the object that causes the difference, any user can be the cause.
+      const own = new Set(namesIn(statements[0]!));
+      const isNamed = aspect !== 'use' && wanted.some((name) => !own.has(name));
+      wanted.push(object.name, ...(isNamed ? [] : this.#usersOf(object).map(({ name }) => name)));
+    }
+    const script = [
+      `-- seed ${this.#seed}`,
+      ...['begin', ...this.#ddlOf(wanted)].map((sql) => `${sql};`),
+      ...statements.map((sql) => `${sql}; -- compared`),
+      ...shown.map((line) => `-- ${line}`),
+      'rollback;',
+    ].join('\n');
+    this.#differences.push({ title: `${aspect}: ${shapeOf(lines[0]!)}`, script });
+    return true;
+  }
+}
+
+/** Lists the classes of differences, the most frequent first. The first `examples` have their shortest script. */
+export function summarize(differences: readonly Difference[], examples: number): string {
+  const groups = new Map<string, string[]>();
+  for (const { title, script } of differences)
+    groups.set(title, [...(groups.get(title) ?? []), script]);
+  return [...groups]
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(([title, scripts], rank) => {
+      const heading = `-- ${scripts.length} x ${title}`;
+      const shortest = scripts.reduce((a, b) => (b.length < a.length ? b : a));
+      return rank < examples ? `${heading}\n${shortest}\n` : heading;
+    })
+    .join('\n');
+}

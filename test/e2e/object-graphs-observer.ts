@@ -1,0 +1,129 @@
+/** Observes one server for the object graph test. Every observation is a list of text lines, in no particular order. */
+import pg from 'pg';
+import { namesIn } from './object-graphs-generator.ts';
+
+export interface Outcome {
+  /** The SQLSTATE and message, if the statement failed. */
+  readonly error: string | undefined;
+  /** The lines of the error's detail and of the notices, and the rows. */
+  readonly lines: readonly string[];
+}
+
+const AS_TEXT = { getTypeParser: () => (text: string) => text };
+const FIRST_USER_OID = 16_384;
+
+const owner = (column: string): string => `' owner ', pg_get_userbyid(${column})`;
+
+const inSchema = (catalog: string, prefix: string, kind: string): string =>
+  `select concat(${kind}, ' ', ${prefix}namespace::regnamespace, '.', ${prefix}name, ${owner(`${prefix}owner`)})
+   from ${catalog} where oid >= ${FIRST_USER_OID}`;
+
+const OBJECTS = [
+  inSchema('pg_class', 'rel', `'relation ', relkind`),
+  inSchema('pg_type', 'typ', `'type ', typtype`),
+  inSchema('pg_proc', 'pro', `'routine ', prokind`),
+  inSchema('pg_operator', 'opr', `'operator'`),
+  inSchema('pg_collation', 'coll', `'collation'`),
+  inSchema('pg_ts_config', 'cfg', `'configuration'`),
+  inSchema('pg_ts_dict', 'dict', `'dictionary'`),
+  `select concat('schema ', nspname, ${owner('nspowner')}) from pg_namespace`,
+  `select concat('role ', rolname) from pg_roles`,
+  `select concat('extension ', extname) from pg_extension`,
+  `select concat('statistics ', stxname) from pg_statistic_ext`,
+  `select concat('column ', attrelid::regclass, '.', attname, ' ', format_type(atttypid, atttypmod),
+     case when atthasdef then ' with default' end)
+   from pg_attribute join pg_class c on c.oid = attrelid
+   where attrelid >= ${FIRST_USER_OID} and attnum > 0 and not attisdropped and relkind not in ('i', 'I', 'S', 't')`,
+  `select concat('constraint ', conname, ' on ', conrelid::regclass) from pg_constraint
+   where oid >= ${FIRST_USER_OID}`,
+  `select concat('trigger ', tgname, ' on ', tgrelid::regclass) from pg_trigger where not tgisinternal`,
+  `select concat('policy ', polname, ' on ', polrelid::regclass) from pg_policy`,
+  `select concat('cast ', castsource::regtype, ' to ', casttarget::regtype) from pg_cast
+   where oid >= ${FIRST_USER_OID}`,
+  `select concat('comment on ', pg_describe_object(classoid, objoid, objsubid)) from pg_description
+   where objoid >= ${FIRST_USER_OID} and description = 'note'`,
+].join(' union all ');
+
+const DEPENDENCIES = `select concat(pg_describe_object(classid, objid, objsubid), ' -> ',
+    pg_describe_object(refclassid, refobjid, refobjsubid), ' (', deptype, ')')
+  from pg_depend where objid >= ${FIRST_USER_OID} and refobjid >= ${FIRST_USER_OID} and deptype <> 'e'`;
+
+/**
+ * Matches what Quorate lacks by design: TOAST tables, the triggers that implement foreign keys, and a schema of its own
+ * for a statistics object.
+ */
+const ABSENT = /pg_toast|RI_ConstraintTrigger|^statistics object \S+ -> schema/;
+
+const withoutStatisticsSchema = (line: string): string =>
+  line.replace(/\w+\.(?=statistics_\d)/g, '');
+
+export class Observer {
+  readonly #client: pg.Client;
+  #notices: string[] = [];
+
+  constructor(url: string) {
+    this.#client = new pg.Client({ connectionString: url, types: AS_TEXT });
+    this.#client.on('notice', ({ message = '', detail }) => {
+      const lines = [message, ...(detail?.split('\n') ?? [])];
+      this.#notices.push(...lines.map((line) => `NOTICE ${line}`));
+    });
+  }
+
+  async connect(): Promise<this> {
+    await this.#client.connect();
+    return this;
+  }
+
+  close(): Promise<void> {
+    return this.#client.end();
+  }
+
+  /** Runs statements that must succeed, and returns the rows of the last one. */
+  async rows(sql: string): Promise<string[]> {
+    const results = [await this.#client.query({ text: sql, rowMode: 'array' })].flat();
+    return results.at(-1)!.rows.map((row) => row.join('|'));
+  }
+
+  async attempt(sql: string): Promise<Outcome> {
+    this.#notices = [];
+    try {
+      const rows = await this.rows(sql);
+      return { error: undefined, lines: [...this.#notices, ...rows].map(withoutStatisticsSchema) };
+    } catch (error) {
+      if (!(error instanceof pg.DatabaseError)) throw error;
+      const details = (error.detail?.split('\n') ?? []).map((line) => `DETAIL ${line}`);
+      return {
+        error: `ERROR ${error.code} ${error.message}`,
+        lines: [...this.#notices, ...details].map(withoutStatisticsSchema),
+      };
+    }
+  }
+
+  /** Runs a statement inside the current transaction, and undoes it. */
+  async probe(sql: string): Promise<string[]> {
+    const { error, lines } = await this.attempt(`savepoint probe; ${sql}`);
+    await this.rows('rollback to probe');
+    // The detail of an error can contain the value of a sequence.
+    return error === undefined ? [...lines] : [error];
+  }
+
+  objects(): Promise<string[]> {
+    return this.#catalog(OBJECTS);
+  }
+
+  dependencies(): Promise<string[]> {
+    return this.#catalog(DEPENDENCIES);
+  }
+
+  /** Keeps the lines about generated objects, which leaves out built-in objects and the members of extensions. */
+  async #catalog(sql: string): Promise<string[]> {
+    const { error, lines } = await this.attempt(sql);
+    if (error !== undefined) return [error];
+    // The two servers have different names for their first superuser.
+    const normalized = lines.map((line) => line.replace(/ owner (?!graphrole).*/, ''));
+    return normalized.filter(
+      (line) =>
+        !ABSENT.test(line) && (namesIn(line).length > 0 || line.startsWith('extension hstore')),
+    );
+  }
+}
