@@ -5,7 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { ScalarImpl, Volatility } from '../functions/function-types.ts';
-import { mapArray } from '../types/array.ts';
+import { mapArray } from '../types/arrays/array.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import { TID } from '../types/modules/positions.ts';
 import type { SqlType } from '../types/sql-type.ts';

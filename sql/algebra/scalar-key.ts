@@ -12,7 +12,7 @@ import { outputColumns } from './rel.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import { inputsOf, operandsOf, scalarsOf } from './walk.ts';
 import { identityKey } from '../types/identity.ts';
-import { shapeOf } from '../types/mixed-records.ts';
+import { shapeOf } from '../types/records/mixed-records.ts';
 
 /** Position of each column defined by the enclosing subqueries, in order of definition. */
 type ColumnPositions = Map<ColumnId, number>;

@@ -8,7 +8,7 @@ import type {
   ResolvedFunction,
   UnaryOperator,
 } from '../functions/function-types.ts';
-import type { Cast } from '../types/casts.ts';
+import type { Cast } from '../types/casts/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Rel } from './rel.ts';

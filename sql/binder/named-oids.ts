@@ -5,7 +5,7 @@
 import type { ProjectItem, Rel, RelColumn } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { ResolvedFunction } from '../functions/function-types.ts';
-import { listArray, mapArray } from '../types/array.ts';
+import { listArray, mapArray } from '../types/arrays/array.ts';
 import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import { NamedOid } from '../types/datum.ts';
 import type { ObjectNames } from '../types/format-context.ts';
@@ -14,7 +14,7 @@ import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { Change } from '../algebra/change.ts';
 import { catalogNameOf } from '../types/sql-type.ts';
-import { unmixed } from '../types/mixed-records.ts';
+import { unmixed } from '../types/records/mixed-records.ts';
 
 interface Result {
   readonly rel: Rel;

@@ -2,7 +2,7 @@
  * The planner's view of the catalog: synchronous name resolution. A lookup that cannot be answered from the cache
  * throws `CatalogMiss`.
  */
-import type { Collation } from '../types/collation.ts';
+import type { Collation } from '../types/text/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Descriptor, RelationDescriptor, ViewUseColumn } from './descriptors.ts';
 import type { RoutineDescriptor } from './routines.ts';

@@ -1,8 +1,8 @@
 /** Resolves the collation names in COLLATE and lists the built-in collations. Operating system locales are rejected. */
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Collation } from '../types/collation.ts';
-import { checkLocale } from '../types/collation.ts';
+import type { Collation } from '../types/text/collation.ts';
+import { checkLocale } from '../types/text/collation.ts';
 import ICU_LOCALES from './data/icu-locales.json' with { type: 'json' };
 import type { FindCollation } from './catalog-names.ts';
 import type { SqlType } from '../types/sql-type.ts';

@@ -4,7 +4,7 @@
  * its source and target types as parameters (see `CAST_NAME`).
  */
 import type { Scalar } from '../algebra/scalar.ts';
-import type { CastContext } from '../types/casts.ts';
+import type { CastContext } from '../types/casts/casts.ts';
 import type { SqlType } from '../types/sql-type.ts';
 
 /** A function that implements an aggregate, operator or cast. */

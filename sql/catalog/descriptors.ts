@@ -9,7 +9,7 @@
  */
 import type { PolicyCommand } from '../parser/ast/ast-policy.ts';
 import type { CheckOption } from '../parser/ast/ast-schema.ts';
-import type { Collation } from '../types/collation.ts';
+import type { Collation } from '../types/text/collation.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Enumeration } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';

@@ -6,7 +6,7 @@ import { hashBytes } from '../functions/text/text-hash.ts';
 import { encodeKeyPiece } from '../rowcodec/row-key.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
-import type { Decimal } from '../types/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
 import type { SqlType } from '../types/sql-type.ts';
 
 const SEED = 0x7a5b22367996dcfdn;

@@ -11,7 +11,7 @@ import type { CatalogNames } from './catalog-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from './descriptors.ts';
 import { columnsByName, typeOf } from './descriptors.ts';
 import { systemRelations } from './system/system-table.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 
 const rowTypes = new WeakMap<Descriptor, SqlType>();

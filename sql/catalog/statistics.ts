@@ -4,8 +4,8 @@
  * them under a separate key (sql/statistics).
  */
 import type { Datum } from '../types/datum.ts';
-import type { Decimal } from '../types/decimal.ts';
-import { decimalToNumber } from '../types/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
+import { decimalToNumber } from '../types/numeric/decimal.ts';
 import type { SqlType } from '../types/sql-type.ts';
 
 export interface TableStatistics {

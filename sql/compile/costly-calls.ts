@@ -24,7 +24,7 @@ import {
   sumOfBytes,
   CAST_FACTOR,
 } from './large-values.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import { noteLargeCall } from './large-call-count.ts';
 
 export interface CostlyCall {

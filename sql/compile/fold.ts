@@ -22,7 +22,7 @@ import type { ScalarFrame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
 import { DATE } from '../types/sql-type.ts';
-import { MICROS_PER_DAY } from '../types/calendar.ts';
+import { MICROS_PER_DAY } from '../types/datetime/calendar.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes } from '../types/datum-size.ts';
 import type { OffloaderOf } from './costly-calls.ts';

@@ -3,7 +3,7 @@
  * even without CREATE EXTENSION.
  */
 import { SqlError } from '../errors/sql-error.ts';
-import { formatUuid } from '../types/characters.ts';
+import { formatUuid } from '../types/text/characters.ts';
 import type { Datum } from '../types/datum.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';

@@ -4,7 +4,7 @@
  * the result is then NULL.
  */
 import type { Work } from '../../src/base/work.ts';
-import type { Cast } from '../types/casts.ts';
+import type { Cast } from '../types/casts/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { StepFloats, StepNumbers } from './aggregates/aggregate-steps.ts';

@@ -10,7 +10,7 @@
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { commonType } from '../types/casts.ts';
+import { commonType } from '../types/casts/casts.ts';
 import { hasTypeDefinition, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {
@@ -26,7 +26,7 @@ import {
   withoutDomain,
 } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
-import { isAnonymous } from '../types/mixed-records.ts';
+import { isAnonymous } from '../types/records/mixed-records.ts';
 
 type PolymorphicType =
   | 'any'

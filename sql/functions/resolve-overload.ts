@@ -7,7 +7,7 @@
  * - For untyped arguments, prefer the string category, then a category that all candidates share, then the type of the
  *   other arguments.
  */
-import { canCoerce } from '../types/casts.ts';
+import { canCoerce } from '../types/casts/casts.ts';
 import { categoryOf, isPreferredType } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { TypeCategory } from '../types/type-facts.ts';

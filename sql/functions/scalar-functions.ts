@@ -14,7 +14,7 @@
 import { SqlError, undefinedFunction } from '../errors/sql-error.ts';
 import { displayName } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { canCoerce, findCast } from '../types/casts.ts';
+import { canCoerce, findCast } from '../types/casts/casts.ts';
 import { ARRAY_FUNCTIONS } from './arrays/array-functions.ts';
 import { BINARY_FUNCTIONS } from './text/binary-functions.ts';
 import { castOrNone } from './operators/operators.ts';

@@ -3,11 +3,11 @@
  * or expand arrays. Rows are produced lazily, so a query with LIMIT pays only for the rows that it reads.
  */
 import { SqlError } from '../errors/sql-error.ts';
-import { eachElement } from '../types/array.ts';
+import { eachElement } from '../types/arrays/array.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
-import type { Decimal } from '../types/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
 import { intervalSpan } from '../types/compare.ts';
-import { addToTimestamp, addToTimestamptz } from '../types/temporal.ts';
+import { addToTimestamp, addToTimestamptz } from '../types/datetime/temporal.ts';
 import {
   BOOL,
   INT4,

@@ -31,7 +31,7 @@ import { isSubjectToPolicies } from '../catalog/row-security.ts';
 import { systemPrivileges } from '../catalog/system/system-privileges.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
-import { parseAclItem } from '../types/acl-item.ts';
+import { parseAclItem } from '../types/modules/acl-item.ts';
 import { functionWithOid } from '../catalog/system/function-rows.ts';
 import { userFunction } from './routine-lookups.ts';
 

@@ -20,8 +20,8 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { listArray } from '../types/array.ts';
-import { encodeArray } from '../types/array-text.ts';
+import { listArray } from '../types/arrays/array.ts';
+import { encodeArray } from '../types/arrays/array-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { TYPES_OF_EXTENSIONS, enumOidOf } from '../types/enumeration.ts';
 import { BOOL, INT8, arrayOidOf, typeOid } from '../types/sql-type.ts';

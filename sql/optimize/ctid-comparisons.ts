@@ -11,7 +11,7 @@ import { mapInputs, mapScalars, rewriteScalar, scalarsOf, someScalar } from '../
 import { constant } from '../binder/expressions/coerce.ts';
 import type { BinaryOperator } from '../functions/function-types.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import { TID } from '../types/modules/positions.ts';
 import { TEXT, arrayOf } from '../types/sql-type.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { Scalar } from '../algebra/scalar.ts';
 import { callOf } from '../binder/calls/call-of.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import type { Datum } from '../types/datum.ts';
 import { INET, packIp, unpackIp } from '../types/modules/inet.ts';
 import { hostMask, networkOf } from '../types/modules/ip-address.ts';

@@ -37,7 +37,7 @@ import type {
 } from '../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../routines/language-options.ts';
 import { activationOf } from '../routines/programs.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { Execution } from './execution.ts';

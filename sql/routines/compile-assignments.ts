@@ -20,7 +20,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import type { Command, Target } from '../parser/plpgsql/ast-plpgsql.ts';
-import { checkCount, listArray } from '../types/array.ts';
+import { checkCount, listArray } from '../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT4 } from '../types/sql-type.ts';

@@ -10,7 +10,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast/ast-statement.ts';
 import type { Command, CursorCall, RowSource } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Variable } from '../parser/plpgsql/names.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { REFCURSOR_TYPE } from '../types/modules/refcursor.ts';
 import { INT4, arrayOf } from '../types/sql-type.ts';

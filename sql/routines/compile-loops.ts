@@ -17,7 +17,7 @@ import type { Expression } from './expression.ts';
 import type { NestedRows } from './host.ts';
 import { inStatement } from './statement.ts';
 import { assign, assignRow, typeOfTarget } from './targets.ts';
-import { unmixed } from '../types/mixed-records.ts';
+import { unmixed } from '../types/records/mixed-records.ts';
 import type { Typed } from './statement.ts';
 
 interface LoopIterator extends OpenConstruct {

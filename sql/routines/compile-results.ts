@@ -4,7 +4,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { RowSource, Sql } from '../parser/plpgsql/ast-plpgsql.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import type { Datum } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { fieldsOf, formatType } from '../types/sql-type.ts';
@@ -15,7 +15,7 @@ import { convert, isAnyRecord } from './conversions.ts';
 import { isTriggerFunction } from '../catalog/routines.ts';
 import type { Runnable, Typed } from './statement.ts';
 import { inStatement } from './statement.ts';
-import { unmixed } from '../types/mixed-records.ts';
+import { unmixed } from '../types/records/mixed-records.ts';
 
 export function compileReturn(compiler: Compiler, sql: Sql | undefined): void {
   const { code, end, routine } = compiler;

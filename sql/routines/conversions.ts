@@ -7,13 +7,13 @@ import { tryCoerce } from '../binder/expressions/coerce.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import { compileIn, contextOf, frameOf } from '../compile/row-expressions.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import { listArray } from '../types/array.ts';
-import type { CastContext } from '../types/casts.ts';
+import { listArray } from '../types/arrays/array.ts';
+import type { CastContext } from '../types/casts/casts.ts';
 import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { RECORD, TEXT, containsObjectNames, recordOf } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
-import { byVariant } from '../types/mixed-records.ts';
+import { byVariant } from '../types/records/mixed-records.ts';
 import { notSupported } from '../errors/sql-error.ts';
 
 type Conversion = (value: Datum, ctx: EvalContext) => Datum;

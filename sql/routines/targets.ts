@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Target } from '../parser/plpgsql/ast-plpgsql.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { TEXT, fieldsOf } from '../types/sql-type.ts';
@@ -13,7 +13,7 @@ import { noField } from './site.ts';
 import type { Typed } from './statement.ts';
 import { reportExtraCheck } from './language-options.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
-import { isAnonymous, isSameShape, unmixed } from '../types/mixed-records.ts';
+import { isAnonymous, isSameShape, unmixed } from '../types/records/mixed-records.ts';
 
 export function typeOfTarget({ types }: Pick<Activation, 'types'>, target: Target): SqlType {
   return target.fields.reduce(

@@ -12,7 +12,7 @@
  *   0x87  object: the pair count as an integer, then each key as text followed by its value
  */
 import { ByteDecodeError } from '../../src/base/bytes.ts';
-import { formatDecimal } from '../types/decimal.ts';
+import { formatDecimal } from '../types/numeric/decimal.ts';
 import type { JsonbNode } from '../types/json/jsonb-node.ts';
 import { JSONB_RANK, isLeast } from '../types/json/jsonb-order.ts';
 import type { JsonbEntry, WriteJsonb } from '../types/json/jsonb-writer.ts';

@@ -12,7 +12,7 @@
  * All integer types share one encoding, so a value has the same key as an int4 and as an int8.
  */
 import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { Decimal } from '../types/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
 import {
   DECIMAL_INFINITY,
   DECIMAL_MINUS_INFINITY,
@@ -20,7 +20,7 @@ import {
   DECIMAL_ZERO,
   makeDecimal,
   pow10,
-} from '../types/decimal.ts';
+} from '../types/numeric/decimal.ts';
 
 const ZERO = 0x80;
 const MAX_INTEGER_BYTES = 11;

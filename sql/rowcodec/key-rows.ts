@@ -3,7 +3,7 @@
  * Trailing NULL fields are omitted, so existing keys stay valid when a field is added to the type.
  */
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
 
 /** The terminator. It sorts after NULL, which sorts after all values. */

@@ -24,13 +24,13 @@
  * same piece (see `keyKeepsValue`). A malformed piece throws `ByteDecodeError`.
  */
 import { ByteDecodeError } from '../../src/base/bytes.ts';
-import { formatUuid, lowerCase, padCharacters } from '../types/characters.ts';
+import { formatUuid, lowerCase, padCharacters } from '../types/text/characters.ts';
 import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
-import type { Decimal } from '../types/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
 import { representationOf, characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
-import { numericScale, rescale } from '../types/decimal.ts';
+import { numericScale, rescale } from '../types/numeric/decimal.ts';
 import { JsonbNode } from '../types/json/jsonb-node.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import {

@@ -3,7 +3,7 @@
  * have checked that the payload ends within the row. A kind that is invalid for the type throws `ByteDecodeError`.
  */
 import { ByteDecodeError, utf8Text } from '../../src/base/bytes.ts';
-import { blanks, formatUuid, padCharacters } from '../types/characters.ts';
+import { blanks, formatUuid, padCharacters } from '../types/text/characters.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import {
   DECIMAL_INFINITY,
@@ -11,13 +11,13 @@ import {
   DECIMAL_NAN,
   MAX_SCALE,
   makeDecimal,
-} from '../types/decimal.ts';
-import type { Decimal } from '../types/decimal.ts';
+} from '../types/numeric/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
 import { characterLimit, elementOf, fieldsOf, representationOf } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { integerToDate } from './row-key.ts';
 import { DECIMAL_FLAG } from './row-value-write.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 
 /** Decodes the payload in `bytes[start, end)`, whose entry has the given `kind`. */
 export type PayloadReader = (bytes: Buffer, start: number, kind: number, end: number) => Datum;

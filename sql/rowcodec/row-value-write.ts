@@ -3,10 +3,10 @@
  * buffer is not reentrant: encode one row or batch at a time, synchronously.
  */
 import { copyBytes } from '../../src/base/bytes.ts';
-import { blanks } from '../types/characters.ts';
+import { blanks } from '../types/text/characters.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
-import type { Decimal } from '../types/decimal.ts';
+import type { Decimal } from '../types/numeric/decimal.ts';
 import { characterLimit, elementOf, fieldsOf, representationOf } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { dateToInteger } from './row-key.ts';

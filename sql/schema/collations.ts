@@ -18,7 +18,7 @@ import type {
   StorageParameter,
 } from '../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
-import { checkLocale } from '../types/collation.ts';
+import { checkLocale } from '../types/text/collation.ts';
 import { TEXT } from '../types/sql-type.ts';
 import { dropColumn } from './dependent-columns.ts';
 import type { Dependent } from './dependents.ts';

@@ -3,7 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { collationFor } from '../catalog/collations.ts';
 import { collationOfDescriptor } from '../catalog/descriptors.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
-import type { Collation } from '../types/collation.ts';
+import type { Collation } from '../types/text/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { TEXT } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';

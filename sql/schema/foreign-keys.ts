@@ -9,7 +9,7 @@ import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ForeignKeyConstraint } from '../parser/ast/ast-schema.ts';
 import type { Identifier, QualifiedName } from '../parser/ast/ast.ts';
-import { keyConversion } from '../types/key-conversion.ts';
+import { keyConversion } from '../types/casts/key-conversion.ts';
 import { displayName } from '../types/sql-type.ts';
 import type { Dependent } from './dependents.ts';
 import type {

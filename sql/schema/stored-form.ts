@@ -1,6 +1,6 @@
 /** Decides which column type changes need no table rewrite. */
 import type { SqlType } from '../types/sql-type.ts';
-import { numericPrecision, numericScale } from '../types/decimal.ts';
+import { numericPrecision, numericScale } from '../types/numeric/decimal.ts';
 import { sameType, typeOid } from '../types/sql-type.ts';
 
 /**

@@ -9,10 +9,10 @@ import { EXTENSIONS } from '../schema/extensions.ts';
 import { rowMaker } from '../catalog/system/system-row.ts';
 import { serverSetColumns } from '../functions/system/server-sets.ts';
 import { socketAddress } from '../functions/system/socket-address.ts';
-import { listArray } from '../types/array.ts';
+import { listArray } from '../types/arrays/array.ts';
 import { columnOfText } from '../types/column-text.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import type { TimeZone } from '../types/time-zone.ts';
+import type { TimeZone } from '../types/zones/time-zone.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { databaseSizeRows } from './database-sizes.ts';
@@ -23,7 +23,7 @@ import {
   allZones,
   isDaylightSavingTime,
   zoneByAbbreviation,
-} from '../types/zone-names.ts';
+} from '../types/zones/zone-names.ts';
 import { LockView, advisoryObject } from './lock-view.ts';
 import { allNodes } from './peer-sessions.ts';
 import type { SessionEncryption } from './session-api.ts';

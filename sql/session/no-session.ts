@@ -14,7 +14,7 @@ import type {
   SequenceHooks,
   Offloader,
 } from '../functions/eval-context.ts';
-import type { TimeZone } from '../types/time-zone.ts';
+import type { TimeZone } from '../types/zones/time-zone.ts';
 
 export function noSession(): never {
   throw internalError('a statement that runs without a session tried to use one');

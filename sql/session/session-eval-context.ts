@@ -25,7 +25,7 @@ import type {
   FormatContext,
   IntervalStyle,
 } from '../types/format-context.ts';
-import type { TimeZone } from '../types/time-zone.ts';
+import type { TimeZone } from '../types/zones/time-zone.ts';
 import { signalBackend } from './backend-signals.ts';
 import { LruCache } from './lru-cache.ts';
 import type { Addresses } from '../functions/system/socket-address.ts';

@@ -5,14 +5,14 @@
  */
 import type { ByteWriter } from '../../src/base/bytes.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
-import { END_DATE_DAYS, MICROS_PER_DAY, MIN_DATE_DAYS } from './calendar.ts';
+import { END_DATE_DAYS, MICROS_PER_DAY, MIN_DATE_DAYS } from './datetime/calendar.ts';
 import {
   decodeBinaryArray,
   decodeBinaryRecord,
   encodeBinaryArray,
   encodeBinaryRecord,
-} from './array-binary.ts';
-import { formatUuid } from './characters.ts';
+} from './arrays/array-binary.ts';
+import { formatUuid } from './text/characters.ts';
 import { NamedOid } from './datum.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
 import {
@@ -24,26 +24,26 @@ import {
   makeDecimal,
   pow10,
   rescale,
-} from './decimal.ts';
-import type { Decimal } from './decimal.ts';
-import { UTF8 } from './encoding.ts';
-import { applyIntervalModifier } from './interval-fields.ts';
+} from './numeric/decimal.ts';
+import type { Decimal } from './numeric/decimal.ts';
+import { UTF8 } from './text/encoding.ts';
+import { applyIntervalModifier } from './intervals/interval-fields.ts';
 import { DEFAULT_FORMAT } from './format-context.ts';
 import { parseJson } from './json/json-document.ts';
 import { normalizeJsonPath } from './json/json-path-parser.ts';
 import { parseJsonb } from './json/jsonb-writer.ts';
-import { roundMicros } from './rounding.ts';
+import { roundMicros } from './numeric/rounding.ts';
 import { INT8, XID8, boundTypeOf, elementOf, fieldsOf } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
-import { packTimetz, unpackTimetz } from './time-tz.ts';
-import { dateOutOfRange } from './temporal-errors.ts';
-import { checkTimestamp, isInfiniteTimestamp, roundTimestamp } from './temporal.ts';
+import { packTimetz, unpackTimetz } from './datetime/time-tz.ts';
+import { dateOutOfRange } from './datetime/temporal-errors.ts';
+import { checkTimestamp, isInfiniteTimestamp, roundTimestamp } from './datetime/temporal.ts';
 import { decodeLabel, encodeText, fitCharacters, truncateName } from './text-format.ts';
-import { xid8Of } from './xid8.ts';
+import { xid8Of } from './modules/xid8.ts';
 import { BinaryInput } from './binary-input.ts';
 import { applyModuleModifier, moduleOf } from './modules/all-modules.ts';
 import { decodeBinaryRange, encodeBinaryRange } from './ranges/range-binary.ts';
-import { unmixed } from './mixed-records.ts';
+import { unmixed } from './records/mixed-records.ts';
 
 const DATE_INFINITY = 2147483647;
 const DATE_MINUS_INFINITY = -2147483648;

@@ -7,17 +7,17 @@
  * - Intervals compare by length, with 30 days to a month.
  * - Arrays compare element by element, with NULLs equal and last, then by length, then by dimensions.
  */
-import { compareDecimals, decimalKey } from './decimal.ts';
-import type { Decimal } from './decimal.ts';
+import { compareDecimals, decimalKey } from './numeric/decimal.ts';
+import type { Decimal } from './numeric/decimal.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
 import { must } from '../../src/base/assert.ts';
-import { compareText, lowerCase } from './characters.ts';
+import { compareText, lowerCase } from './text/characters.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
 import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
-import { localeComparator } from './collation.ts';
+import { localeComparator } from './text/collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
 import {
   BYTEA,
@@ -27,7 +27,7 @@ import {
   elementOf,
   fieldsOf,
 } from './sql-type.ts';
-import { isSameShape, shapeOf, unmixed } from './mixed-records.ts';
+import { isSameShape, shapeOf, unmixed } from './records/mixed-records.ts';
 
 export { compareText };
 

@@ -1,6 +1,6 @@
 /** Estimates of the memory that values take. A value that is referenced several times counts each time. */
 import type { Datum, Row } from './datum.ts';
-import type { Decimal } from './decimal.ts';
+import type { Decimal } from './numeric/decimal.ts';
 import type { SqlType } from './sql-type.ts';
 
 const ROW_BYTES = 48;

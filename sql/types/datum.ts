@@ -27,7 +27,7 @@
  * | ranges, multiranges         | `ArrayValue`, see ranges/range.ts                              |
  * | any                         | null is SQL NULL                                               |
  */
-import type { Decimal } from './decimal.ts';
+import type { Decimal } from './numeric/decimal.ts';
 
 export interface Interval {
   readonly months: number;

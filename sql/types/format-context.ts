@@ -3,8 +3,8 @@
  * needs the transaction's start time, for 'now' and 'today' (`ReadContext`). Separate interfaces ensure that no parser
  * runs without that time. A context does not change while a statement runs.
  */
-import type { TimeZone } from './time-zone.ts';
-import { UTC_ZONE } from './time-zone.ts';
+import type { TimeZone } from './zones/time-zone.ts';
+import { UTC_ZONE } from './zones/time-zone.ts';
 
 /** The first part of the DateStyle setting: the output format. */
 export type DateStyle = 'ISO' | 'SQL' | 'Postgres' | 'German';

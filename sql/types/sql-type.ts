@@ -6,10 +6,10 @@
 import { assert, must } from '../../src/base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';
-import type { TypeCollation } from './collation.ts';
+import type { TypeCollation } from './text/collation.ts';
 import { CITEXT_OID, ENUM_ARRAY_OID_OFFSET, isFixedOid, isCatalogType } from './enumeration.ts';
 import type { Enumeration } from './enumeration.ts';
-import { intervalModifier, deparseIntervalModifier } from './interval-fields.ts';
+import { intervalModifier, deparseIntervalModifier } from './intervals/interval-fields.ts';
 import { FACTS } from './type-facts.ts';
 import type { TypeCategory, TypeFacts } from './type-facts.ts';
 import { MODULES, moduleOf } from './modules/all-modules.ts';
@@ -17,7 +17,7 @@ import { typeOfModule } from './modules/type-module.ts';
 import type { TypeModule } from './modules/type-module.ts';
 import type { Domain } from './user-types.ts';
 import { BIT } from './modules/bit-string.ts';
-import { numericPrecision, numericScale } from './decimal.ts';
+import { numericPrecision, numericScale } from './numeric/decimal.ts';
 
 export type TypeName =
   | 'bool'

@@ -11,24 +11,24 @@ import {
   padCharacters,
   trimSpace,
   mapPieces,
-} from './characters.ts';
+} from './text/characters.ts';
 import { NamedOid } from './datum.ts';
-import { decodeArray, decodeVector, encodeArray, encodeVector } from './array-text.ts';
+import { decodeArray, decodeVector, encodeArray, encodeVector } from './arrays/array-text.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
-import { applyNumericModifier, formatDecimal, parseDecimal } from './decimal.ts';
-import type { Decimal } from './decimal.ts';
+import { applyNumericModifier, formatDecimal, parseDecimal } from './numeric/decimal.ts';
+import type { Decimal } from './numeric/decimal.ts';
 import { labelOfRank, rankOfLabel } from './enumeration.ts';
-import { formatFloat4, formatFloat8 } from './float-format.ts';
+import { formatFloat4, formatFloat8 } from './numeric/float-format.ts';
 import type { FormatContext, ReadContext } from './format-context.ts';
-import { formatInterval } from './interval-format.ts';
-import { parseInterval } from './interval-parse.ts';
+import { formatInterval } from './intervals/interval-format.ts';
+import { parseInterval } from './intervals/interval-parse.ts';
 import { parseJson } from './json/json-document.ts';
 import { normalizeJsonPath } from './json/json-path-parser.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
 import { formatJsonb } from './json/jsonb-text.ts';
 import { parseJsonb } from './json/jsonb-writer.ts';
-import { roundMicros } from './rounding.ts';
-import { decodeSingleByte, encodeSingleByte } from './single-byte.ts';
+import { roundMicros } from './numeric/rounding.ts';
+import { decodeSingleByte, encodeSingleByte } from './text/single-byte.ts';
 import {
   ACLITEM,
   XID8,
@@ -40,25 +40,30 @@ import {
   fieldsOf,
 } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
-import { formatClock, formatDate, formatTimestamp, formatTimestamptz } from './temporal-format.ts';
+import {
+  formatClock,
+  formatDate,
+  formatTimestamp,
+  formatTimestamptz,
+} from './datetime/temporal-format.ts';
 import {
   parseDate,
   parseTime,
   parseTimestamp,
   parseTimestamptz,
   parseTimetz,
-} from './temporal-parse.ts';
-import { roundTimestamp } from './temporal.ts';
-import { packTimetz, unpackTimetz } from './time-tz.ts';
-import { formatOffset } from './time-zone.ts';
-import { decodeRecord, encodeRecord } from './record-text.ts';
-import { listArray } from './array.ts';
-import { decodeAclItem } from './acl-item.ts';
-import { decodeXid8 } from './xid8.ts';
+} from './datetime/temporal-parse.ts';
+import { roundTimestamp } from './datetime/temporal.ts';
+import { packTimetz, unpackTimetz } from './datetime/time-tz.ts';
+import { formatOffset } from './zones/time-zone.ts';
+import { decodeRecord, encodeRecord } from './records/record-text.ts';
+import { listArray } from './arrays/array.ts';
+import { decodeAclItem } from './modules/acl-item.ts';
+import { decodeXid8 } from './modules/xid8.ts';
 import { delimiterOf, applyModuleModifier, moduleOf } from './modules/all-modules.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
 import { shippedName, shippedOid } from './search/shipped.ts';
-import { unmixed } from './mixed-records.ts';
+import { unmixed } from './records/mixed-records.ts';
 import { requireHeap } from '../errors/out-of-memory.ts';
 
 const INT8_MAX = 9223372036854775807n;

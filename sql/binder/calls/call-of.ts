@@ -5,7 +5,7 @@
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 
 /**
  * Builds a call of an immutable internal function. Calls with the same name and arguments count as equal, so `name`

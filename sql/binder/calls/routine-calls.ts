@@ -19,7 +19,7 @@ import { isScalarFunctionName, isSetFunctionName } from '../../functions/scalar-
 import { isWindowFunctionName } from '../../functions/windows/window-functions.ts';
 import type { Expr, FunctionCall, FunctionTable } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { RECORD, typeByName } from '../../types/sql-type.ts';

@@ -14,7 +14,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { BinaryOperation, Expr, FunctionCall, UnaryOperation } from '../../parser/ast/ast.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, recordOf } from '../../types/sql-type.ts';
 import { coerceArgument, coerceExplicit, constant } from '../expressions/coerce.ts';

@@ -3,7 +3,7 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
 import type { TargetColumn } from '../../parser/ast/ast-change.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName, fieldsOf, withoutDomain } from '../../types/sql-type.ts';

@@ -13,7 +13,12 @@ import type { Range } from '../../functions/arrays/subscripts.ts';
 import { elementAt, sliceOf, withElementAt, withSlice } from '../../functions/arrays/subscripts.ts';
 import type { TargetColumn } from '../../parser/ast/ast-change.ts';
 import type { Expr, Subscript, Subscripted } from '../../parser/ast/ast.ts';
-import { EMPTY_ARRAY, MAX_DIMENSIONS, listArray, tooManyDimensions } from '../../types/array.ts';
+import {
+  EMPTY_ARRAY,
+  MAX_DIMENSIONS,
+  listArray,
+  tooManyDimensions,
+} from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import {

@@ -6,8 +6,8 @@ import { SqlError, datatypeMismatch } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ConstantScalar, Scalar } from '../../algebra/scalar.ts';
 import type { NumberLiteral } from '../../parser/ast/ast.ts';
-import type { Cast, CastContext } from '../../types/casts.ts';
-import { commonType, findCast, rowCastMismatch } from '../../types/casts.ts';
+import type { Cast, CastContext } from '../../types/casts/casts.ts';
+import { commonType, findCast, rowCastMismatch } from '../../types/casts/casts.ts';
 import type { Datum } from '../../types/datum.ts';
 import { hasTypeDefinition } from '../../types/enumeration.ts';
 import {
@@ -39,7 +39,7 @@ import { asBaseValue, withDomainChecks, isChecked } from './domain-values.ts';
 import { shippedOid } from '../../types/search/shipped.ts';
 import { applyUserCast } from './user-casts.ts';
 import { relationOfLiteral } from './relation-literals.ts';
-import { fitsMixed, isSameShape } from '../../types/mixed-records.ts';
+import { fitsMixed, isSameShape } from '../../types/records/mixed-records.ts';
 import { asParentRow } from './parent-rows.ts';
 
 /** A bound expression with its position in the statement text, for error messages. */

@@ -8,13 +8,13 @@ import { operandsOf } from '../../algebra/walk.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { BinaryOperator, ResolvedFunction } from '../../functions/function-types.ts';
-import type { TypeCollation } from '../../types/collation.ts';
+import type { TypeCollation } from '../../types/text/collation.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
-import { languageTag } from '../../types/collation.ts';
+import { languageTag } from '../../types/text/collation.ts';
 
 /**
  * Collation derivations, from weakest to strongest. Two different explicit collations are an error. Two different

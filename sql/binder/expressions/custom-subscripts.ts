@@ -7,7 +7,7 @@ import { datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { FUNCTION_GROUPS } from '../../functions/groups/all-groups.ts';
 import type { Subscripts } from '../../functions/groups/function-group.ts';
 import type { Subscript } from '../../parser/ast/ast.ts';
-import { canCoerce } from '../../types/casts.ts';
+import { canCoerce } from '../../types/casts/casts.ts';
 import { displayName } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { callOf } from '../calls/call-of.ts';

@@ -5,7 +5,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { follow } from '../../functions/json/json-path.ts';
 import { assignPath } from '../../functions/json/jsonb-set.ts';
 import type { Subscript } from '../../parser/ast/ast.ts';
-import { canCoerce } from '../../types/casts.ts';
+import { canCoerce } from '../../types/casts/casts.ts';
 import type { Datum } from '../../types/datum.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { parseJsonb } from '../../types/json/jsonb-writer.ts';

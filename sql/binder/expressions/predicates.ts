@@ -21,7 +21,7 @@ import type {
   ScalarSubquery,
   RowConstructor,
 } from '../../parser/ast/ast.ts';
-import { commonType } from '../../types/casts.ts';
+import { commonType } from '../../types/casts/casts.ts';
 import { BOOL, BYTEA, TEXT, displayName, isArrayType, withModifier } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { bindArrayComparison } from './arrays.ts';
@@ -35,7 +35,7 @@ import { bindOperator } from './expr-binder.ts';
 import type { FieldPair } from './row-comparisons.ts';
 import { fieldPairs, requireRowOperator, rowComparison } from './row-comparisons.ts';
 import { fieldAt, isRowNull, rowFields, rowOf } from './rows.ts';
-import { isAnonymous } from '../../types/mixed-records.ts';
+import { isAnonymous } from '../../types/records/mixed-records.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { withDomainChecks } from './domain-values.ts';
 import { boundAhead, isLiteral } from './long-lists.ts';

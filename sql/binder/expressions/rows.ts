@@ -6,7 +6,7 @@ import type { ScalarImpl } from '../../functions/function-types.ts';
 import type { Expr, FieldAccess, RowConstructor, TypeName } from '../../parser/ast/ast.ts';
 import { typeOfDescriptor } from '../../catalog/row-types.ts';
 import { resolveTypeName } from '../../catalog/type-names.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import {
   ACLITEM,
@@ -29,7 +29,7 @@ import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from '../scope.ts';
 import { startOf } from '../start-of.ts';
 import { rowVariable } from '../variables.ts';
-import { unmixed } from '../../types/mixed-records.ts';
+import { unmixed } from '../../types/records/mixed-records.ts';
 
 const ROW_IF_PRESENT = 'row if there';
 

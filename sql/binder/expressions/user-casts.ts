@@ -1,8 +1,8 @@
 /** Binds user-defined casts. They are considered only if no built-in cast applies in the cast context. */
 import type { Scalar } from '../../algebra/scalar.ts';
 import { CAST_NAME } from '../../parser/ast/ast-derived.ts';
-import type { CastContext } from '../../types/casts.ts';
-import { isAllowedIn, mustFindCast } from '../../types/casts.ts';
+import type { CastContext } from '../../types/casts/casts.ts';
+import { isAllowedIn, mustFindCast } from '../../types/casts/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, typeOid, withModifier } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';

@@ -27,7 +27,7 @@ import type { RowStatement } from '../../parser/ast/ast-change.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { quoteLiteral } from '../../parser/print/print.ts';
 import { fullName, regclassLiteral } from '../../parser/names/relation-names.ts';
-import type { Collation } from '../../types/collation.ts';
+import type { Collation } from '../../types/text/collation.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
 import type { UserTypeName } from '../../types/user-types.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';

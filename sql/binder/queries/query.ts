@@ -12,7 +12,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr, Query, QueryBody, SetOperation, SortItem } from '../../parser/ast/ast.ts';
 import { displayName, INT8, sameType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { CastContext } from '../../types/casts.ts';
+import type { CastContext } from '../../types/casts/casts.ts';
 import { bindAsOf } from './as-of.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
@@ -26,7 +26,7 @@ import { bindSelect } from './select.ts';
 import { Scope } from '../scope.ts';
 import { startOf } from '../start-of.ts';
 import { bindWith, withQueries } from './with-queries.ts';
-import { isSameShape } from '../../types/mixed-records.ts';
+import { isSameShape } from '../../types/records/mixed-records.ts';
 import { bindValues } from './values.ts';
 
 /** A bound query of any kind. It has the same fields as a bound SELECT. */

@@ -15,8 +15,8 @@ import type { Cte } from '../scope.ts';
 import { Scope } from '../scope.ts';
 import { checkReference } from './self-reference.ts';
 import { bindSearchCycle } from './search-cycle.ts';
-import { canCoerce } from '../../types/casts.ts';
-import { isSameShape } from '../../types/mixed-records.ts';
+import { canCoerce } from '../../types/casts/casts.ts';
+import { isSameShape } from '../../types/records/mixed-records.ts';
 
 export function bindRecursion(
   ctx: BindContext,

@@ -35,7 +35,7 @@ import type {
   WindowFrame,
   WindowSpec,
 } from '../../parser/ast/ast.ts';
-import { canCoerce } from '../../types/casts.ts';
+import { canCoerce } from '../../types/casts/casts.ts';
 import { INT8, displayName } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

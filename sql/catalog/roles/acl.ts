@@ -5,7 +5,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { ACL_LETTERS, formatAclItem } from '../../types/acl-item.ts';
+import { ACL_LETTERS, formatAclItem } from '../../types/modules/acl-item.ts';
 
 export interface AclItem {
   readonly grantee: number;

@@ -3,7 +3,7 @@
  * values. An omitted column is NULL or, if it is NOT NULL, the zero value of its type: 0, false or an empty string.
  */
 import { must } from '../../../src/base/assert.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { LSN_BIAS } from '../../types/modules/positions.ts';

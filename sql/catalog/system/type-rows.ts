@@ -11,7 +11,7 @@ import {
   typeOid,
   withoutDomain,
 } from '../../types/sql-type.ts';
-import { listedCasts } from '../../types/casts.ts';
+import { listedCasts } from '../../types/casts/casts.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { SYSTEM_COLLATIONS } from '../collations.ts';
 import { functionOid } from './function-oids.ts';

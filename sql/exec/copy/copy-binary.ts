@@ -8,7 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { TextEncoding } from '../../types/encoding.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { withCopyContext } from './copy-errors.ts';
 import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';

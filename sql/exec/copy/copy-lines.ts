@@ -10,7 +10,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TextEncoding } from '../../types/encoding.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { TextCopyFormat } from './copy-options.ts';
 
 type LineEnd = 'LF' | 'CRLF' | 'CR';

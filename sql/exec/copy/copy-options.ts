@@ -2,8 +2,8 @@
 import type { CopyOptions, Copy } from '../../parser/ast/ast-statement.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TextEncoding } from '../../types/encoding.ts';
-import { UTF8, encodingName, textEncoding } from '../../types/encoding.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
+import { UTF8, encodingName, textEncoding } from '../../types/text/encoding.ts';
 
 export interface BinaryCopyFormat {
   readonly format: 'binary';

@@ -5,7 +5,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { UTF8, decodeUtf8 } from '../../types/encoding.ts';
+import { UTF8, decodeUtf8 } from '../../types/text/encoding.ts';
 import { CopyLines } from './copy-lines.ts';
 import type { TextCopyFormat } from './copy-options.ts';
 

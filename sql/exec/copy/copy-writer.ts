@@ -1,12 +1,12 @@
 /** Formats rows as lines for COPY TO in the text and CSV formats, as PostgreSQL does. */
 import type { Datum } from '../../types/datum.ts';
-import type { TextEncoding } from '../../types/encoding.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { BYTE_ORDER_MARK } from './copy-lines.ts';
 import type { TextCopyFormat } from './copy-options.ts';
-import { escaped } from '../../types/escaping.ts';
+import { escaped } from '../../types/text/escaping.ts';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '\b': '\\b',

@@ -7,13 +7,13 @@ import type { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../../src/base/bytes.ts';
 import type { ArrayValue, Datum, Interval, Row } from '../../types/datum.ts';
 import { NamedOid } from '../../types/datum.ts';
-import type { Decimal } from '../../types/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import {
   DECIMAL_INFINITY,
   DECIMAL_MINUS_INFINITY,
   DECIMAL_NAN,
   makeDecimal,
-} from '../../types/decimal.ts';
+} from '../../types/numeric/decimal.ts';
 
 const TAG = {
   null: 0,

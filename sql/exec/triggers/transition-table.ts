@@ -4,8 +4,8 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { StreamedArray } from '../../types/array.ts';
-import { listArray } from '../../types/array.ts';
+import type { StreamedArray } from '../../types/arrays/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { ExecPorts } from '../operator.ts';

@@ -17,10 +17,10 @@ import {
   multiplyDecimals,
   negateDecimal,
   signOf,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { sqrtToScale } from '../../types/decimal-math.ts';
-import { addIntervals, divideInterval } from '../../types/interval.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { sqrtToScale } from '../../types/numeric/decimal-math.ts';
+import { addIntervals, divideInterval } from '../../types/intervals/interval.ts';
 import {
   BOOL,
   BPCHAR,

@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { AggregateSteps } from './aggregate-steps.ts';
 import { arrayOfArrays } from '../arrays/array-concatenation.ts';

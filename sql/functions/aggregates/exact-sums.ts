@@ -3,8 +3,8 @@
  * rows or on how partial states are merged.
  */
 import { must } from '../../../src/base/assert.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { DECIMAL_ZERO, addDecimals, makeDecimal } from '../../types/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { DECIMAL_ZERO, addDecimals, makeDecimal } from '../../types/numeric/decimal.ts';
 import type { AggregateSteps } from './aggregate-steps.ts';
 import { POWERS_OF_TEN, STEPPED_NUMBER_MAX } from './aggregate-steps.ts';
 

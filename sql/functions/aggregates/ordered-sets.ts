@@ -5,10 +5,14 @@
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { mapArray } from '../../types/array.ts';
+import { mapArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum, Interval } from '../../types/datum.ts';
-import { formatFloat4 } from '../../types/float-format.ts';
-import { addIntervals, multiplyInterval, subtractIntervals } from '../../types/interval.ts';
+import { formatFloat4 } from '../../types/numeric/float-format.ts';
+import {
+  addIntervals,
+  multiplyInterval,
+  subtractIntervals,
+} from '../../types/intervals/interval.ts';
 import { FLOAT8, INT8, INTERVAL, arrayOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';

@@ -1,8 +1,13 @@
 /** Array concatenation and construction: adding an element at either end, joining two arrays, and nesting arrays. */
 import { SqlError, outOfRange } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { countElements, listArray, tooManyDimensions, MAX_DIMENSIONS } from '../../types/array.ts';
-import { EMPTY_ARRAY } from '../../types/array.ts';
+import {
+  countElements,
+  listArray,
+  tooManyDimensions,
+  MAX_DIMENSIONS,
+} from '../../types/arrays/array.ts';
+import { EMPTY_ARRAY } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 
 const INT4_MAX = 2147483647;

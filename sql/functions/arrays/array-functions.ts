@@ -11,7 +11,7 @@ import {
   listArray,
   mapArray,
   tooManyDimensions,
-} from '../../types/array.ts';
+} from '../../types/arrays/array.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -2,7 +2,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
-import { EMPTY_ARRAY, countElements } from '../../types/array.ts';
+import { EMPTY_ARRAY, countElements } from '../../types/arrays/array.ts';
 
 /** The bounds of a slice in one dimension. An undefined bound defaults to the array's own bound. */
 export interface Range {

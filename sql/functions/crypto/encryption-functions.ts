@@ -1,10 +1,10 @@
 /** The symmetric encryption and ASCII armor functions of pgcrypto. Its public-key functions are not implemented. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
-import { decodeUtf8 } from '../../types/encoding.ts';
+import { decodeUtf8 } from '../../types/text/encoding.ts';
 import { BYTEA, TEXT, recordOf } from '../../types/sql-type.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';

@@ -5,8 +5,8 @@
 import type { Datum, Interval } from '../../types/datum.ts';
 import { BOOL, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { addToTimestamp, addToTimestamptz, shiftTime } from '../../types/temporal.ts';
-import { shiftTimetz, unpackTimetz } from '../../types/time-tz.ts';
+import { addToTimestamp, addToTimestamptz, shiftTime } from '../../types/datetime/temporal.ts';
+import { shiftTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';

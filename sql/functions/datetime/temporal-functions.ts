@@ -13,14 +13,19 @@ import {
   MIN_DATE_DAYS,
   UNIX_EPOCH_DAYS,
   floorDiv,
-} from '../../types/calendar.ts';
-import { timetzOfTimestamptz } from '../../types/cast-functions.ts';
+} from '../../types/datetime/calendar.ts';
+import { timetzOfTimestamptz } from '../../types/casts/cast-functions.ts';
 import type { Datum, Interval } from '../../types/datum.ts';
-import { decimalToNumber } from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { formatInterval } from '../../types/interval-format.ts';
-import { justifyDays, justifyHours, justifyInterval, makeInterval } from '../../types/interval.ts';
-import { roundHalfEven, roundMicros } from '../../types/rounding.ts';
+import { decimalToNumber } from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { formatInterval } from '../../types/intervals/interval-format.ts';
+import {
+  justifyDays,
+  justifyHours,
+  justifyInterval,
+  makeInterval,
+} from '../../types/intervals/interval.ts';
+import { roundHalfEven, roundMicros } from '../../types/numeric/rounding.ts';
 import {
   BOOL,
   DATE,
@@ -35,7 +40,11 @@ import {
   TIMETZ,
 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { dateOutOfRange, intervalOutOfRange, unknownZone } from '../../types/temporal-errors.ts';
+import {
+  dateOutOfRange,
+  intervalOutOfRange,
+  unknownZone,
+} from '../../types/datetime/temporal-errors.ts';
 import {
   extractFromDate,
   extractFromInterval,
@@ -45,7 +54,7 @@ import {
   makeDate,
   truncateInterval,
   truncateTimestamp,
-} from '../../types/temporal-fields.ts';
+} from '../../types/datetime/temporal-fields.ts';
 import {
   ageBetween,
   checkTimestamp,
@@ -56,11 +65,11 @@ import {
   timestampOfDate,
   timestampOfTimestamptz,
   timestamptzOfTimestamp,
-} from '../../types/temporal.ts';
-import { timetzAt, unpackTimetz } from '../../types/time-tz.ts';
-import { fixedZone } from '../../types/time-zone.ts';
-import type { TimeZone } from '../../types/time-zone.ts';
-import { zoneByAbbreviation, zoneByName } from '../../types/zone-names.ts';
+} from '../../types/datetime/temporal.ts';
+import { timetzAt, unpackTimetz } from '../../types/datetime/time-tz.ts';
+import { fixedZone } from '../../types/zones/time-zone.ts';
+import type { TimeZone } from '../../types/zones/time-zone.ts';
+import { zoneByAbbreviation, zoneByName } from '../../types/zones/zone-names.ts';
 import { readByTemplate } from '../formatting/datetime-from-char.ts';
 import { intervalToChar, timestampToChar } from '../formatting/datetime-to-char.ts';
 import type { CharTime } from '../formatting/datetime-to-char.ts';

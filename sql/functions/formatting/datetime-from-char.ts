@@ -14,8 +14,8 @@ import {
   daysInMonth,
   isLeapYear,
   isoWeekStart,
-} from '../../types/calendar.ts';
-import { fieldOutOfRange } from '../../types/temporal-errors.ts';
+} from '../../types/datetime/calendar.ts';
+import { fieldOutOfRange } from '../../types/datetime/temporal-errors.ts';
 import { isSeparator, parseTemplate } from './datetime-template.ts';
 import type { TemplateField, TemplatePart } from './datetime-template.ts';
 

@@ -13,7 +13,7 @@ import {
   isoDayOfWeek,
   isoWeek,
   isoWeekStart,
-} from '../../types/calendar.ts';
+} from '../../types/datetime/calendar.ts';
 import type { Interval } from '../../types/datum.ts';
 import { parseTemplate } from './datetime-template.ts';
 import type { TemplateField } from './datetime-template.ts';

@@ -1,6 +1,6 @@
 /** `to_char` for the numeric types, and `to_number`. */
 import type { Datum } from '../../types/datum.ts';
-import type { Decimal } from '../../types/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import { FLOAT4, FLOAT8, INT4, INT8, NUMERIC, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';

@@ -9,8 +9,8 @@ import {
   multiplyDecimals,
   parseDecimal,
   truncateDecimal,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import { INT8, NUMERIC, TEXT } from '../../types/sql-type.ts';
 import { checkInt8 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';

@@ -13,9 +13,9 @@ import {
   multiplyDecimals,
   pow10,
   roundDecimal,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { roundHalfEven } from '../../types/rounding.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { roundHalfEven } from '../../types/numeric/rounding.ts';
 import { checkInt4, checkInt8 } from '../math/arithmetic.ts';
 import type { NumberTemplate } from './number-template.ts';
 import { numberTemplate } from './number-template.ts';

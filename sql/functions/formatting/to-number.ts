@@ -4,14 +4,14 @@
  * Patterns such as `L` and `TH` also skip characters, but never those that could belong to a number.
  */
 import { SqlError } from '../../errors/sql-error.ts';
-import type { Decimal } from '../../types/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import {
   applyNumericModifier,
   makeDecimal,
   multiplyDecimals,
   parseDecimal,
   rescale,
-} from '../../types/decimal.ts';
+} from '../../types/numeric/decimal.ts';
 import { numericOf } from '../../types/sql-type.ts';
 import type { NumberTemplate, Pattern, Unit } from './number-template.ts';
 import { numberTemplate } from './number-template.ts';

@@ -1,7 +1,7 @@
 /** Operators and functions of the extension hstore. */
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import { EMPTY_ARRAY, listArray, mapArray } from '../../types/array.ts';
+import { EMPTY_ARRAY, listArray, mapArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { parseJsonb } from '../../types/json/jsonb-writer.ts';
 import {
@@ -23,7 +23,7 @@ import type { SetEntry } from '../set-functions.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { infix } from './function-group.ts';
 import type { FunctionGroup } from './function-group.ts';
-import { unmixed } from '../../types/mixed-records.ts';
+import { unmixed } from '../../types/records/mixed-records.ts';
 
 type Given = Datum | undefined;
 

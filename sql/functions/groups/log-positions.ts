@@ -1,8 +1,8 @@
 /** Arithmetic of `pg_lsn`, in bytes. */
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
-import { decimalOfBigint, exactSum, negateDecimal, rescale } from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
+import { decimalOfBigint, exactSum, negateDecimal, rescale } from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import { LSN_BIAS, PG_LSN } from '../../types/modules/positions.ts';
 import { NUMERIC } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';

@@ -2,7 +2,7 @@
 import { divisionByZero, outOfRange } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import { MONEY } from '../../types/modules/money.ts';
-import { roundHalfEven } from '../../types/rounding.ts';
+import { roundHalfEven } from '../../types/numeric/rounding.ts';
 import { FLOAT4, FLOAT8, INT2, INT4, INT8 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { folding, infix } from './function-group.ts';

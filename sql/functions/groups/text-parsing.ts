@@ -3,7 +3,7 @@
  * `ts_debug`.
  */
 import { SqlError } from '../../errors/sql-error.ts';
-import { EMPTY_ARRAY, listArray } from '../../types/array.ts';
+import { EMPTY_ARRAY, listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';

@@ -1,6 +1,6 @@
 /** Operators and functions of tsvector and tsquery that need no configuration. */
 import { SqlError } from '../../errors/sql-error.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { TSQUERY, TSVECTOR } from '../../types/modules/text-search.ts';

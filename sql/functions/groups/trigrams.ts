@@ -1,7 +1,7 @@
 /** Operators and functions of the extension pg_trgm. */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
-import { formatFloat4 } from '../../types/float-format.ts';
+import { formatFloat4 } from '../../types/numeric/float-format.ts';
 import { BOOL, FLOAT4, TEXT } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';

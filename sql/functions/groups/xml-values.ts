@@ -7,7 +7,7 @@ import { XML } from '../../types/modules/xml.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { isoText } from '../json/json-encode.ts';
-import { escaped } from '../../types/escaping.ts';
+import { escaped } from '../../types/text/escaping.ts';
 
 /** Converts an SQL identifier to an XML name. Characters that are not allowed there are escaped as `_xHHHH_`. */
 export function xmlName(name: string): string {

@@ -14,7 +14,7 @@ import { JSON_TYPE, elementOf, fieldsOf, isArrayType } from '../../types/sql-typ
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { moduleCast } from '../../types/modules/all-modules.ts';
-import { byVariant } from '../../types/mixed-records.ts';
+import { byVariant } from '../../types/records/mixed-records.ts';
 
 type Category = 'boolean' | 'number' | 'time' | 'json' | 'jsonb' | 'array' | 'record' | 'text';
 

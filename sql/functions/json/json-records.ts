@@ -5,7 +5,7 @@
  */
 import { notSupported, SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { countElements, listArray } from '../../types/array.ts';
+import { countElements, listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';

@@ -1,5 +1,5 @@
 /** Set-returning functions that produce one row per element or field of a json or jsonb value. */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';

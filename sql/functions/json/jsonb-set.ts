@@ -5,7 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { MAX_ELEMENTS } from '../../types/array.ts';
+import { MAX_ELEMENTS } from '../../types/arrays/array.ts';
 import type { JsonbNode } from '../../types/json/jsonb-node.ts';
 import type { JsonbEntry, WriteJsonb } from '../../types/json/jsonb-writer.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';

@@ -19,8 +19,8 @@ import {
   multiplyDecimals,
   subtractDecimals,
   truncateDecimal,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import type {
   JsonPath,
   JsonPathItem,

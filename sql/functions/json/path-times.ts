@@ -7,16 +7,16 @@ import {
   daysFromCivil,
   daysInMonth,
   floorDiv,
-} from '../../types/calendar.ts';
-import { mustFindCast } from '../../types/casts.ts';
+} from '../../types/datetime/calendar.ts';
+import { mustFindCast } from '../../types/casts/casts.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { Datum } from '../../types/datum.ts';
 import { DATE, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { encodeText } from '../../types/text-format.ts';
-import { formatOffset } from '../../types/time-zone.ts';
-import { packTimetz } from '../../types/time-tz.ts';
+import { formatOffset } from '../../types/zones/time-zone.ts';
+import { packTimetz } from '../../types/datetime/time-tz.ts';
 import { readByTemplate } from '../formatting/datetime-from-char.ts';
 import { parseTemplate } from '../formatting/datetime-template.ts';
 import type { EvalContext } from '../eval-context.ts';

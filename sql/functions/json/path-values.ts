@@ -1,7 +1,7 @@
 /** The items that SQL/JSON path evaluation works on: parts of jsonb values, computed jsonb values, and datetimes. */
 import { SqlError } from '../../errors/sql-error.ts';
-import { formatDecimal } from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
+import { formatDecimal } from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import { LAST_LEVEL } from '../../types/json/json-path.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import type { WriteJsonb } from '../../types/json/jsonb-writer.ts';

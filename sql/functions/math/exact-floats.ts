@@ -3,8 +3,8 @@
  * allocating.
  */
 import type { Datum } from '../../types/datum.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { makeDecimal } from '../../types/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { makeDecimal } from '../../types/numeric/decimal.ts';
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
 
 /** How the datums of a type are represented in JavaScript. */

@@ -1,6 +1,6 @@
 /** Mathematical functions on integers, `numeric` and `double precision`, with PostgreSQL's overloads and errors. */
 import { SqlError } from '../../errors/sql-error.ts';
-import { compareDecimals } from '../../types/decimal.ts';
+import { compareDecimals } from '../../types/numeric/decimal.ts';
 import type { Datum } from '../../types/datum.ts';
 import {
   DECIMAL_NAN,
@@ -18,8 +18,8 @@ import {
   signOf,
   stripZeros,
   truncateDecimal,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import {
   expDecimal,
   factorialDecimal,
@@ -27,8 +27,8 @@ import {
   logDecimal,
   powerDecimals,
   sqrtDecimal,
-} from '../../types/decimal-math.ts';
-import { roundHalfEven } from '../../types/rounding.ts';
+} from '../../types/numeric/decimal-math.ts';
+import { roundHalfEven } from '../../types/numeric/rounding.ts';
 import { FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC, TEXT } from '../../types/sql-type.ts';
 import {
   checkFloat,

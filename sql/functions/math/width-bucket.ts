@@ -14,8 +14,8 @@ import {
   divideTruncated,
   multiplyDecimals,
   subtractDecimals,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
 import { FLOAT8, INT4, NUMERIC } from '../../types/sql-type.ts';
 import { checkInt4 } from './arithmetic.ts';
 import { entry, typedEntry } from '../function-entry.ts';

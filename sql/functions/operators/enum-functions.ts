@@ -2,7 +2,7 @@
  * Operators and functions of enum types. An enum value is represented by its rank, a string whose JavaScript order is
  * the enum order.
  */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { BOOL, TEXT, enumerationOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -9,17 +9,17 @@ import {
   subtractDates,
   shiftTime,
   subtractTimestamps,
-} from '../../types/temporal.ts';
+} from '../../types/datetime/temporal.ts';
 import {
   isInfiniteTimestamp,
   microsOfDate,
   timestampOfDate,
   utcOfLocal,
-} from '../../types/temporal.ts';
-import { MICROS_PER_SECOND } from '../../types/calendar.ts';
-import { shiftTimetz, unpackTimetz } from '../../types/time-tz.ts';
+} from '../../types/datetime/temporal.ts';
+import { MICROS_PER_SECOND } from '../../types/datetime/calendar.ts';
+import { shiftTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
 import { comparatorFor, compareFloats, compareText } from '../../types/compare.ts';
-import { mustFindCast } from '../../types/casts.ts';
+import { mustFindCast } from '../../types/casts/casts.ts';
 import type { ArrayValue, Datum, Interval } from '../../types/datum.ts';
 import {
   absDecimal,
@@ -29,9 +29,9 @@ import {
   multiplyDecimals,
   negateDecimal,
   subtractDecimals,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { powerDecimals } from '../../types/decimal-math.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { powerDecimals } from '../../types/numeric/decimal-math.ts';
 import {
   addIntervals,
   divideInterval,
@@ -39,7 +39,7 @@ import {
   multiplyInterval,
   negateInterval,
   subtractIntervals,
-} from '../../types/interval.ts';
+} from '../../types/intervals/interval.ts';
 import {
   ACLITEM,
   BOOL,
@@ -95,7 +95,7 @@ import { matchesLike } from '../text/like.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import { regexOf } from '../text/regex-functions.ts';
 import { latin1 } from '../text/text-functions.ts';
-import { aclContains } from '../../types/acl-item.ts';
+import { aclContains } from '../../types/modules/acl-item.ts';
 import { must } from '../../../src/base/assert.ts';
 import { MODULES } from '../../types/modules/all-modules.ts';
 import { typeOfModule } from '../../types/modules/type-module.ts';

@@ -3,8 +3,8 @@
  * Resolution is a pure function, so its results are cached.
  */
 import { SqlError, notSupported, undefinedOperator } from '../../errors/sql-error.ts';
-import { findCast } from '../../types/casts.ts';
-import type { Cast } from '../../types/casts.ts';
+import { findCast } from '../../types/casts/casts.ts';
+import type { Cast } from '../../types/casts/casts.ts';
 import { HSTORE_OID, hasTypeDefinition } from '../../types/enumeration.ts';
 import { BOOL, RECORD, TEXT, displayName, withoutDomain } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -15,7 +15,7 @@ import { compareRows } from './row-operators.ts';
 import type { BinaryEntry } from './operator-table.ts';
 import { chooseOverload } from '../resolve-overload.ts';
 import { isUnsupportedGeometryOperator } from '../groups/geometry.ts';
-import { isSameShape } from '../../types/mixed-records.ts';
+import { isSameShape } from '../../types/records/mixed-records.ts';
 
 const MAX_CACHED = 4096;
 const binaryCache = new Map<string, BinaryOperator>();

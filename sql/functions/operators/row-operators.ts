@@ -18,7 +18,7 @@ import type { BinaryImpl, BinaryOperator } from '../function-types.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { ByteWriter } from '../../../src/base/bytes.ts';
-import { isSameShape, unmixed } from '../../types/mixed-records.ts';
+import { isSameShape, unmixed } from '../../types/records/mixed-records.ts';
 
 const COMPARISONS: ReadonlyMap<string, (order: number) => boolean> = new Map([
   ['=', (order) => order === 0],

@@ -3,7 +3,7 @@
  * dictionary normalizes a token to a lexeme.
  */
 import { must } from '../../../src/base/assert.ts';
-import { lowerCase } from '../../types/characters.ts';
+import { lowerCase } from '../../types/text/characters.ts';
 import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { WORD_BYTES_MAX } from '../../types/search/word-reader.ts';
 import { stemOf } from './stemmers.ts';

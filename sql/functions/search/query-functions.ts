@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { TSQUERY, TSVECTOR } from '../../types/modules/text-search.ts';
 import type { Query } from '../../types/search/tsquery.ts';

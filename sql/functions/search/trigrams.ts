@@ -6,7 +6,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { lowerCase } from '../../types/characters.ts';
+import { lowerCase } from '../../types/text/characters.ts';
 import { wordChecksum } from '../../types/search/tsquery-order.ts';
 import { SearchSteps } from './search-steps.ts';
 import type { EvalContext } from '../eval-context.ts';

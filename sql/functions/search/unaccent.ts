@@ -1,6 +1,6 @@
 /** Removes accents like PostgreSQL 15's unaccent extension. */
 import { lazy } from '../../../src/base/lazy.ts';
-import { escaped } from '../../types/escaping.ts';
+import { escaped } from '../../types/text/escaping.ts';
 import RULES from './data/unaccent.json' with { type: 'json' };
 
 const replacements = lazy(() => {

@@ -3,7 +3,7 @@
  * through `EvalContext.objectNames`. For features that Quorate lacks, such as rules and publications, they return what
  * PostgreSQL returns for an unknown OID.
  */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { deparseExpression } from '../../parser/print/print-pretty.ts';

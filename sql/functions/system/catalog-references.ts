@@ -1,5 +1,5 @@
 /** `pg_get_catalog_foreign_keys`: the foreign key relationships between the tables of `pg_catalog`. */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { Datum } from '../../types/datum.ts';
 import { REGCLASS, recordOf } from '../../types/sql-type.ts';

@@ -1,5 +1,5 @@
 /** Set-returning functions that clients use to read the system catalogs, such as `pg_get_keywords` and `aclexplode`. */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { KEYWORD_CLASSES, NEEDS_AS_WORDS } from '../../parser/lexer/keywords.ts';
 import {
@@ -18,7 +18,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
 import type { SetEntry } from '../set-functions.ts';
 import { CATALOG_REFERENCES } from './catalog-references.ts';
-import { aclItemsOf } from '../../types/acl-item.ts';
+import { aclItemsOf } from '../../types/modules/acl-item.ts';
 import { PARTITION_SETS } from './partition-functions.ts';
 
 const KEYWORD_KINDS = {

@@ -1,5 +1,5 @@
 /** SQL functions that describe how tables and indexes are partitioned, such as `pg_partition_tree`. */
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';

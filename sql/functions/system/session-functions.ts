@@ -7,11 +7,11 @@ import { ByteWriter } from '../../../src/base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
-import { formatUuid } from '../../types/characters.ts';
+import { formatUuid } from '../../types/text/characters.ts';
 import type { Datum, Interval } from '../../types/datum.ts';
-import { formatFloat8 } from '../../types/float-format.ts';
+import { formatFloat8 } from '../../types/numeric/float-format.ts';
 import {
   BOOL,
   FLOAT8,
@@ -40,7 +40,7 @@ import type { EvalContext } from '../eval-context.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { socketAddress } from './socket-address.ts';
-import { xid8Of } from '../../types/xid8.ts';
+import { xid8Of } from '../../types/modules/xid8.ts';
 import { INET, inetOfHost } from '../../types/modules/inet.ts';
 
 const INT4_ARRAY = must(arrayOf(INT4));

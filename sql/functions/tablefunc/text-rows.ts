@@ -1,7 +1,7 @@
 /** Helpers for the tablefunc functions, which compare values as text and build their result columns from text. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { typeOid } from '../../types/sql-type.ts';

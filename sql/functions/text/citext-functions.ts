@@ -3,8 +3,8 @@
  * implicitly cast to `citext`. Comparing `citext` with `text` is therefore case-sensitive, but matching it against a
  * `text` pattern is not.
  */
-import { listArray } from '../../types/array.ts';
-import { lowerCase, upperCase } from '../../types/characters.ts';
+import { listArray } from '../../types/arrays/array.ts';
+import { lowerCase, upperCase } from '../../types/text/characters.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { Datum } from '../../types/datum.ts';
 import { BOOL, CITEXT, INT4, TEXT } from '../../types/sql-type.ts';

@@ -1,9 +1,9 @@
 /** Character encoding functions: conversion between text and bytes, and the lookup of encoding names. */
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { characterCount } from '../../types/characters.ts';
-import type { TextEncoding } from '../../types/encoding.ts';
-import { checkSqlAscii, encodingName, textEncoding } from '../../types/encoding.ts';
+import { characterCount } from '../../types/text/characters.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
+import { checkSqlAscii, encodingName, textEncoding } from '../../types/text/encoding.ts';
 import { BYTEA, INT4, NAME, TEXT } from '../../types/sql-type.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';

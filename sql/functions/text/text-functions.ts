@@ -8,8 +8,8 @@ import {
   mapPieces,
   offsetOfCharacter,
   upperCase,
-} from '../../types/characters.ts';
-import { mustFindCast } from '../../types/casts.ts';
+} from '../../types/text/characters.ts';
+import { mustFindCast } from '../../types/casts/casts.ts';
 import { trimBlanks } from '../../types/compare.ts';
 import type { Datum } from '../../types/datum.ts';
 import { BOOL, BPCHAR, BYTEA, INT4, INT8, TEXT } from '../../types/sql-type.ts';
@@ -23,7 +23,7 @@ import type { FunctionEntry } from '../function-entry.ts';
 import { md5Hex } from '../crypto/md5.ts';
 import { matchesLike } from './like.ts';
 import { REGEX_FUNCTIONS } from './regex-functions.ts';
-import { doubled, escaped } from '../../types/escaping.ts';
+import { doubled, escaped } from '../../types/text/escaping.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 
 /**

@@ -2,7 +2,7 @@
  * Functions that split text into arrays: `string_to_array`, `regexp_match`, `regexp_split_to_array` and `parse_ident`.
  */
 import { SqlError } from '../../errors/sql-error.ts';
-import { MAX_ELEMENTS, listArray } from '../../types/array.ts';
+import { MAX_ELEMENTS, listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { BOOL, TEXT, arrayOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';

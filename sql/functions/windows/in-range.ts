@@ -13,9 +13,9 @@ import {
   compareDecimals,
   signOf,
   subtractDecimals,
-} from '../../types/decimal.ts';
-import type { Decimal } from '../../types/decimal.ts';
-import { addIntervals, negateInterval } from '../../types/interval.ts';
+} from '../../types/numeric/decimal.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { addIntervals, negateInterval } from '../../types/intervals/interval.ts';
 import {
   FLOAT8,
   INT2,
@@ -27,8 +27,12 @@ import {
   sameType,
 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { addToTimestamp, addToTimestamptz, timestampOfDate } from '../../types/temporal.ts';
-import { packTimetz, unpackTimetz } from '../../types/time-tz.ts';
+import {
+  addToTimestamp,
+  addToTimestamptz,
+  timestampOfDate,
+} from '../../types/datetime/temporal.ts';
+import { packTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
 import type { EvalContext } from '../eval-context.ts';
 
 /**

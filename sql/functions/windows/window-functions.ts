@@ -7,7 +7,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
 import { FLOAT8, INT4, INT8, displayName } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { Cast } from '../../types/casts.ts';
+import type { Cast } from '../../types/casts/casts.ts';
 import type { Signature } from '../function-types.ts';
 import { castOrNone } from '../operators/operators.ts';
 import { resolveResultType } from '../polymorphic-types.ts';

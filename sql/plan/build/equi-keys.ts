@@ -11,7 +11,7 @@ import { FLOAT8, INT8, isIntegerType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
-import { isSameShape } from '../../types/mixed-records.ts';
+import { isSameShape } from '../../types/records/mixed-records.ts';
 
 /**
  * An equality `left = right` in which each operand uses only its own side. The operands are compared as values of

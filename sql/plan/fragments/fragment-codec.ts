@@ -21,8 +21,8 @@ import type {
 } from '../../functions/function-types.ts';
 import { resolveBinary, resolveUnary } from '../../functions/operators/operators.ts';
 import { resolveFunction } from '../../functions/scalar-functions.ts';
-import type { Cast } from '../../types/casts.ts';
-import { findCast } from '../../types/casts.ts';
+import type { Cast } from '../../types/casts/casts.ts';
+import { findCast } from '../../types/casts/casts.ts';
 import type { Row } from '../../types/datum.ts';
 import { hasTypeDefinition } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';

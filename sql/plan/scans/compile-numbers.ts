@@ -17,7 +17,7 @@ import { SELECTION_ROWS } from '../../exec/vectors/selection.ts';
 import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
 import { POWERS_OF_TEN } from '../../functions/aggregates/aggregate-steps.ts';
 import type { BinaryOperator } from '../../functions/function-types.ts';
-import type { Cast } from '../../types/casts.ts';
+import type { Cast } from '../../types/casts/casts.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
 import { NO_ROW } from '../../compile/frame.ts';

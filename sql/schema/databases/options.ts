@@ -4,7 +4,7 @@ import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import type { DatabaseOption } from '../../parser/ast/ast-databases.ts';
-import { encodingName } from '../../types/encoding.ts';
+import { encodingName } from '../../types/text/encoding.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 
 const CHANGEABLE = ['allow_connections', 'connection_limit', 'is_template', 'tablespace'];

@@ -12,7 +12,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { resolveResultType, resolveArgTypes } from '../../functions/polymorphic-types.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
-import { findCast } from '../../types/casts.ts';
+import { findCast } from '../../types/casts/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, catalogNameOf, displayName, typeOfOid, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';

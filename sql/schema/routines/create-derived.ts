@@ -18,7 +18,7 @@ import { CAST_NAME } from '../../parser/ast/ast-derived.ts';
 import type { ParameterDefinition } from '../../parser/ast/ast-routine.ts';
 import type { TypeName } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { canCoerce } from '../../types/casts.ts';
+import { canCoerce } from '../../types/casts/casts.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, displayName, isStringCategory, withModifier } from '../../types/sql-type.ts';

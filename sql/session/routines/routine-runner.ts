@@ -31,7 +31,7 @@ import type {
   Subtransaction,
 } from '../../routines/host.ts';
 import { activationOf } from '../../routines/programs.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import { canRestart } from '../run/statement-restart.ts';

@@ -16,7 +16,7 @@ import { Activation } from '../../routines/activation.ts';
 import type { CachedBinding, RoutineHost } from '../../routines/host.ts';
 import { TRIGGER_VARIABLES } from '../../routines/initial-variables.ts';
 import { programToRun } from '../../routines/programs.ts';
-import { listArray } from '../../types/array.ts';
+import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { INT4, NAME, OID, TEXT, arrayOf } from '../../types/sql-type.ts';

@@ -10,7 +10,7 @@ import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Datum, Interval } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { INTERVAL, TIMESTAMPTZ } from '../../types/sql-type.ts';
-import { addToTimestamptz } from '../../types/temporal.ts';
+import { addToTimestamptz } from '../../types/datetime/temporal.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { SessionContext } from '../session-context.ts';
 import { microsOfTimestamp, timestampOfMicros } from '../session-env.ts';

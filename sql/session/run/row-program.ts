@@ -25,7 +25,7 @@ import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
 import { programContext } from '../no-session.ts';
 import type { ProgramClock } from '../no-session.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
-import { resolveTimeZone } from '../../types/zone-names.ts';
+import { resolveTimeZone } from '../../types/zones/zone-names.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';

@@ -9,7 +9,7 @@
 import type { Counters } from '../../../src/base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import { UTF8 } from '../../types/encoding.ts';
+import { UTF8 } from '../../types/text/encoding.ts';
 import type { SessionContext } from '../session-context.ts';
 
 /** The fast paths for a single-row statement. */

@@ -4,7 +4,7 @@
  */
 import { splitNames } from '../../parser/names/name-lists.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import { encodingName, textEncoding } from '../../types/encoding.ts';
+import { encodingName, textEncoding } from '../../types/text/encoding.ts';
 import { COMPATIBILITY_SETTINGS } from './compatibility-settings.ts';
 import { SERVER_SETTINGS } from './server-settings.ts';
 import { SETTING_DESCRIPTIONS } from './setting-descriptions.ts';

@@ -5,8 +5,8 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TextEncoding } from '../../types/encoding.ts';
-import { UTF8, textEncoding } from '../../types/encoding.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
+import { UTF8, textEncoding } from '../../types/text/encoding.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { READ_ALL_SETTINGS } from '../../catalog/roles/roles-descriptor.ts';

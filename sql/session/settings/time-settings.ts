@@ -8,11 +8,11 @@ import type {
   FormatContext,
   IntervalStyle,
 } from '../../types/format-context.ts';
-import { intervalModifier } from '../../types/interval-fields.ts';
-import { formatInterval } from '../../types/interval-format.ts';
-import { parseInterval } from '../../types/interval-parse.ts';
-import { UTC_ZONE, offsetZone } from '../../types/time-zone.ts';
-import { resolveTimeZone } from '../../types/zone-names.ts';
+import { intervalModifier } from '../../types/intervals/interval-fields.ts';
+import { formatInterval } from '../../types/intervals/interval-format.ts';
+import { parseInterval } from '../../types/intervals/interval-parse.ts';
+import { UTC_ZONE, offsetZone } from '../../types/zones/time-zone.ts';
+import { resolveTimeZone } from '../../types/zones/zone-names.ts';
 
 /**
  * The output style or field order that each DateStyle keyword selects. German also implies DMY unless an order is

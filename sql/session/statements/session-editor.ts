@@ -4,7 +4,7 @@ import type { NamedBuild } from '../../schema/index-build.ts';
 import { SchemaEditor } from '../../schema/schema-change.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { TableRewrite } from '../../exec/tables/table-rewrite.ts';
-import { parseTimestamptz } from '../../types/temporal-parse.ts';
+import { parseTimestamptz } from '../../types/datetime/temporal-parse.ts';
 import { execPorts, schemaLockOptions } from '../run/execution.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../session-context.ts';

@@ -3,7 +3,7 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import { DECIMAL_ZERO } from '../../types/decimal.ts';
+import { DECIMAL_ZERO } from '../../types/numeric/decimal.ts';
 import { UNTRACKED_COLUMNS } from '../../functions/system/server-sets.ts';
 import type { SessionContext } from '../session-context.ts';
 import { microsOf } from '../session-env.ts';

@@ -4,7 +4,7 @@
  * long, so this file uses only string operations.
  */
 import { SqlError } from '../../errors/sql-error.ts';
-import { MAX_INTEGER_DIGITS, MAX_SCALE } from '../decimal.ts';
+import { MAX_INTEGER_DIGITS, MAX_SCALE } from '../numeric/decimal.ts';
 
 /** A longer run of zeros is stored as an exponent. */
 const ZEROS_MAX = 32;

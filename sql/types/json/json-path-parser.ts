@@ -7,7 +7,7 @@ import { must } from '../../../src/base/assert.ts';
 import { SqlError, invalidTextRepresentation, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Regex } from '../../regex/regex.ts';
-import { formatDecimal, parseDecimal } from '../decimal.ts';
+import { formatDecimal, parseDecimal } from '../numeric/decimal.ts';
 import { compactNumber } from './json-number.ts';
 import type {
   JsonPath,

@@ -21,8 +21,8 @@
  */
 import { ByteDecodeError, utf8Text } from '../../../src/base/bytes.ts';
 import type { Datum } from '../datum.ts';
-import type { Decimal } from '../decimal.ts';
-import { compareDecimals, parseDecimal } from '../decimal.ts';
+import type { Decimal } from '../numeric/decimal.ts';
+import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';
 import type { JsonKind } from './json-document.ts';
 import { plainNumber } from './json-number.ts';
 import type { JsonValue } from './json-value.ts';

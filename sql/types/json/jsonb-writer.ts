@@ -9,7 +9,7 @@ import type { Work } from '../../../src/base/work.ts';
 import { inParts } from '../../../src/base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { compareText } from '../characters.ts';
+import { compareText } from '../text/characters.ts';
 import type { JsonDocument, JsonKind } from './json-document.ts';
 import { MAX_JSON_DEPTH, parseJson, tooDeep } from './json-document.ts';
 import { compactNumber } from './json-number.ts';

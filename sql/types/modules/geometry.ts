@@ -5,7 +5,7 @@
 import { SqlError, invalidTextRepresentation, notSupported } from '../../errors/sql-error.ts';
 import type { BinaryInput } from '../binary-input.ts';
 import type { Datum } from '../datum.ts';
-import { formatFloat8 } from '../float-format.ts';
+import { formatFloat8 } from '../numeric/float-format.ts';
 import type { FormatContext } from '../format-context.ts';
 import * as shapes from './shapes.ts';
 import type { Point } from './shapes.ts';

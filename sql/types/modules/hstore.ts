@@ -10,7 +10,7 @@ import { parseJsonb } from '../json/jsonb-writer.ts';
 import type { SqlType } from '../sql-type.ts';
 import { typeOfModule } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
-import { backslashEscaped, escaped } from '../escaping.ts';
+import { backslashEscaped, escaped } from '../text/escaping.ts';
 
 export type Pair = readonly [key: string, value: string | null];
 

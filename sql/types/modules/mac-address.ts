@@ -1,6 +1,6 @@
 /** The types `macaddr` and `macaddr8`. A datum is the six or eight bytes of the address. */
 import { SqlError, invalidTextRepresentation } from '../../errors/sql-error.ts';
-import { trimSpace } from '../characters.ts';
+import { trimSpace } from '../text/characters.ts';
 import type { Datum } from '../datum.ts';
 import { typeOfModule } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';

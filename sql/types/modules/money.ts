@@ -1,8 +1,8 @@
 /** The `money` type, formatted in dollars as with `lc_monetary = C`. A datum is a number of cents. */
 import { SqlError, invalidTextRepresentation, outOfRange } from '../../errors/sql-error.ts';
 import type { Datum } from '../datum.ts';
-import { decimalToBigint, exactProduct, makeDecimal } from '../decimal.ts';
-import type { Decimal } from '../decimal.ts';
+import { decimalToBigint, exactProduct, makeDecimal } from '../numeric/decimal.ts';
+import type { Decimal } from '../numeric/decimal.ts';
 import { sendInt8, typeOfModule } from './type-module.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
 

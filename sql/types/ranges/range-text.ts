@@ -4,7 +4,7 @@ import type { Datum } from '../datum.ts';
 import type { SqlType } from '../sql-type.ts';
 import { BoundOrder, lowerBound, multirangeOf, rangeOf, spansOf, upperBound } from './range.ts';
 import type { Bound, Span } from './range.ts';
-import { doubled, escaped } from '../escaping.ts';
+import { doubled, escaped } from '../text/escaping.ts';
 
 export function encodeRange(type: SqlType, datum: Datum, write: (bound: Datum) => string): string {
   const shown = ({ value }: Bound): string => {

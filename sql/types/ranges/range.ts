@@ -7,13 +7,13 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import { SqlError, outOfRange } from '../../errors/sql-error.ts';
-import { listArray } from '../array.ts';
+import { listArray } from '../arrays/array.ts';
 import { comparatorFor } from '../compare.ts';
 import type { Comparator } from '../compare.ts';
 import type { ArrayValue, Datum } from '../datum.ts';
 import { boundTypeOf, displayName } from '../sql-type.ts';
 import type { SqlType } from '../sql-type.ts';
-import { addDays } from '../temporal.ts';
+import { addDays } from '../datetime/temporal.ts';
 
 export interface Bound {
   /** The bound's value, or null if this side is unbounded. */

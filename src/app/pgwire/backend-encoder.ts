@@ -7,8 +7,8 @@
  */
 import { assert } from '../../base/assert.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { TextEncoding } from '../../../sql/types/encoding.ts';
-import { UTF8 } from '../../../sql/types/encoding.ts';
+import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
+import { UTF8 } from '../../../sql/types/text/encoding.ts';
 import type { Notification } from '../../../sql/session/session-api.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/sql-type.ts';

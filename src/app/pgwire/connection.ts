@@ -21,7 +21,7 @@ import type { Logger, Timer } from '../../base/env/env.ts';
 import type { StreamSocket } from '../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session, SessionFactory } from '../../../sql/session/session-api.ts';
-import { UTF8, textEncoding } from '../../../sql/types/encoding.ts';
+import { UTF8, textEncoding } from '../../../sql/types/text/encoding.ts';
 import { BackendEncoder } from './backend-encoder.ts';
 import { errorFieldsOf } from './error-response.ts';
 import { ExtendedProtocol } from './extended-protocol.ts';

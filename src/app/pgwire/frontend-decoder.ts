@@ -12,8 +12,8 @@ import { copyBytes } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { protocolOf } from '../../base/wrong-port.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { TextEncoding } from '../../../sql/types/encoding.ts';
-import { UTF8, decodeUtf8 } from '../../../sql/types/encoding.ts';
+import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
+import { UTF8, decodeUtf8 } from '../../../sql/types/text/encoding.ts';
 import { heapHasRoomFor } from '../../base/heap-gauge.ts';
 import { allocationFailure } from '../../../sql/errors/out-of-memory.ts';
 

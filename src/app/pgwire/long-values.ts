@@ -5,11 +5,11 @@
 import type { Work } from '../../base/work.ts';
 import { inParts } from '../../base/work.ts';
 import { ByteWriter } from '../../base/bytes.ts';
-import { writeArrayElements, writeArrayHeader } from '../../../sql/types/array-binary.ts';
-import { encodeElements } from '../../../sql/types/array-text.ts';
+import { writeArrayElements, writeArrayHeader } from '../../../sql/types/arrays/array-binary.ts';
+import { encodeElements } from '../../../sql/types/arrays/array-text.ts';
 import { JSONB_VERSION, encodeBinary } from '../../../sql/types/binary-format.ts';
 import type { ArrayValue, Datum } from '../../../sql/types/datum.ts';
-import type { TextEncoding } from '../../../sql/types/encoding.ts';
+import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import type { FormatContext } from '../../../sql/types/format-context.ts';
 import { JsonbNode } from '../../../sql/types/json/jsonb-node.ts';
 import { jsonbTextParts } from '../../../sql/types/json/jsonb-text.ts';

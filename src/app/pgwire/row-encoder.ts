@@ -6,7 +6,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import type { Work } from '../../base/work.ts';
 import { encodeBinary } from '../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
-import type { TextEncoding } from '../../../sql/types/encoding.ts';
+import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import type { FormatContext } from '../../../sql/types/format-context.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { encodeText } from '../../../sql/types/text-format.ts';

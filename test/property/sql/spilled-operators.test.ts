@@ -23,7 +23,7 @@ import { rowKeyFor } from '../../../sql/exec/row-keys.ts';
 import { resolveAggregate } from '../../../sql/functions/aggregates/aggregates.ts';
 import { comparatorFor } from '../../../sql/types/compare.ts';
 import type { Datum, Row } from '../../../sql/types/datum.ts';
-import { makeDecimal } from '../../../sql/types/decimal.ts';
+import { makeDecimal } from '../../../sql/types/numeric/decimal.ts';
 import { FLOAT8, INT4 } from '../../../sql/types/sql-type.ts';
 import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
 

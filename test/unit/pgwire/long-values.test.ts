@@ -8,7 +8,7 @@ import { BackendEncoder } from '../../../src/app/pgwire/backend-encoder.ts';
 import { RowEncoder } from '../../../src/app/pgwire/row-encoder.ts';
 import { FOLD_CONTEXT } from '../../../sql/compile/fold-context.ts';
 import { resolveAggregate } from '../../../sql/functions/aggregates/aggregates.ts';
-import { listArray } from '../../../sql/types/array.ts';
+import { listArray } from '../../../sql/types/arrays/array.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import { DEFAULT_FORMAT } from '../../../sql/types/format-context.ts';
 import { parseJsonb } from '../../../sql/types/json/jsonb-writer.ts';

@@ -8,7 +8,7 @@ import { pointFrame, rootFrame } from '../../../../sql/plan/frame.ts';
 import { OuterColumns, RowEnv } from '../../../../sql/compile/row-env.ts';
 import { resolveBinary } from '../../../../sql/functions/operators/operators.ts';
 import type { Execution } from '../../../../sql/plan/execution.ts';
-import { mustFindCast } from '../../../../sql/types/casts.ts';
+import { mustFindCast } from '../../../../sql/types/casts/casts.ts';
 import { BOOL, DATE, TEXT } from '../../../../sql/types/sql-type.ts';
 
 /** Compiles `day = $1::date` and counts the casts. */

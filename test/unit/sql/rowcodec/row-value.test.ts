@@ -7,9 +7,9 @@ import { describe, expect, it } from 'vitest';
 import { ByteDecodeError } from '../../../../src/base/bytes.ts';
 import type { ValueColumn } from '../../../../sql/rowcodec/row-value.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../../../sql/rowcodec/row-value.ts';
-import { listArray } from '../../../../sql/types/array.ts';
+import { listArray } from '../../../../sql/types/arrays/array.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
-import { padCharacters } from '../../../../sql/types/characters.ts';
+import { padCharacters } from '../../../../sql/types/text/characters.ts';
 import {
   BOOL,
   FLOAT8,

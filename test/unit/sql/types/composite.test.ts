@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { encodeKeyPiece } from '../../../../sql/rowcodec/row-key.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../../../sql/rowcodec/row-value.ts';
-import { listArray } from '../../../../sql/types/array.ts';
+import { listArray } from '../../../../sql/types/arrays/array.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { namedRowType } from '../../../../sql/types/user-types.ts';

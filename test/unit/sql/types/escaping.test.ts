@@ -1,6 +1,6 @@
 /** Tests the escaping of long texts, which is done in pieces. */
 import { expect, test } from 'vitest';
-import { doubled, escaped } from '../../../../sql/types/escaping.ts';
+import { doubled, escaped } from '../../../../sql/types/text/escaping.ts';
 
 test('never splits a character between chunks', () => {
   const text = `a${'😀'.repeat(40_000)}"`;
