@@ -19,7 +19,7 @@ import {
 } from '../types/sql-type.ts';
 import { domainType, userTypeName, userTypesIn, namedPart } from '../types/user-types.ts';
 
-const SERIALS: ReadonlyMap<string, SqlType> = new Map([
+const SERIALS: ReadonlyMap<string, SqlType> = new Map<string, SqlType>([
   ['smallserial', INT2],
   ['serial2', INT2],
   ['serial', INT4],

@@ -38,10 +38,10 @@ export interface Interval {
 /**
  * An array value. `elements` has the elements of all dimensions in row-major order. An empty array has no dimensions.
  */
-export interface ArrayValue {
+export interface ArrayValue<Element = Datum> {
   readonly lengths: readonly number[];
   readonly lowerBounds: readonly number[];
-  readonly elements: readonly Datum[];
+  readonly elements: readonly Element[];
 }
 
 /**
@@ -63,17 +63,10 @@ export class NamedOid {
   }
 }
 
-export type Datum =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | Uint8Array
-  | Decimal
-  | Interval
-  | ArrayValue
-  | NamedOid;
+/** A datum that is not NULL. */
+export type Value =
+  boolean | number | bigint | string | Uint8Array | Decimal | Interval | ArrayValue | NamedOid;
+export type Datum = Value | null;
 export type Row = readonly Datum[];
 
 /** The extreme int64 values represent `infinity` and `-infinity`, as in PostgreSQL's binary format. */

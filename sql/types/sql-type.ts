@@ -18,6 +18,8 @@ import type { TypeModule } from './modules/type-module.ts';
 import type { Domain } from './user-types.ts';
 import { BIT } from './modules/bit-string.ts';
 import { numericPrecision, numericScale } from './numeric/decimal.ts';
+import type { ArrayValue, Interval, Value } from './datum.ts';
+import type { Decimal } from './numeric/decimal.ts';
 
 export type TypeName =
   | 'bool'
@@ -58,7 +60,10 @@ export type TypeName =
   | 'unknown'
   | 'void';
 
-export interface SqlType {
+/** An SQL type. `T` is the JavaScript type of its non-NULL datums, from which function definitions infer theirs. */
+export interface SqlType<T = Value> {
+  /** A phantom field that only carries `T`. It is never set. */
+  readonly datum?: T;
   readonly name: TypeName;
   readonly oid: number;
   /**
@@ -103,64 +108,74 @@ export interface RecordField {
   readonly type: SqlType;
 }
 
-export const BOOL: SqlType = { name: 'bool', oid: 16, modifier: -1 };
-export const BYTEA: SqlType = { name: 'bytea', oid: 17, modifier: -1 };
+export const BOOL: SqlType<boolean> = { name: 'bool', oid: 16, modifier: -1 };
+export const BYTEA: SqlType<Uint8Array> = { name: 'bytea', oid: 17, modifier: -1 };
 /** The single-byte type `"char"`, written with quotes. The type `char(n)` is `BPCHAR`. */
-export const CHAR: SqlType = { name: 'char', oid: 18, modifier: -1 };
-export const NAME: SqlType = { name: 'name', oid: 19, modifier: -1 };
-export const INT8: SqlType = { name: 'int8', oid: 20, modifier: -1 };
-export const INT2: SqlType = { name: 'int2', oid: 21, modifier: -1 };
-export const INT4: SqlType = { name: 'int4', oid: 23, modifier: -1 };
-export const TEXT: SqlType = { name: 'text', oid: 25, modifier: -1 };
-export const OID: SqlType = { name: 'oid', oid: 26, modifier: -1 };
-export const JSON_TYPE: SqlType = { name: 'json', oid: 114, modifier: -1 };
-export const FLOAT4: SqlType = { name: 'float4', oid: 700, modifier: -1 };
-export const FLOAT8: SqlType = { name: 'float8', oid: 701, modifier: -1 };
-export const UNKNOWN: SqlType = { name: 'unknown', oid: 705, modifier: -1 };
-export const BPCHAR: SqlType = { name: 'bpchar', oid: 1042, modifier: -1 };
+export const CHAR: SqlType<number> = { name: 'char', oid: 18, modifier: -1 };
+export const NAME: SqlType<string> = { name: 'name', oid: 19, modifier: -1 };
+export const INT8: SqlType<bigint> = { name: 'int8', oid: 20, modifier: -1 };
+export const INT2: SqlType<number> = { name: 'int2', oid: 21, modifier: -1 };
+export const INT4: SqlType<number> = { name: 'int4', oid: 23, modifier: -1 };
+export const TEXT: SqlType<string> = { name: 'text', oid: 25, modifier: -1 };
+export const OID: SqlType<number> = { name: 'oid', oid: 26, modifier: -1 };
+export const JSON_TYPE: SqlType<string> = { name: 'json', oid: 114, modifier: -1 };
+export const FLOAT4: SqlType<number> = { name: 'float4', oid: 700, modifier: -1 };
+export const FLOAT8: SqlType<number> = { name: 'float8', oid: 701, modifier: -1 };
+export const UNKNOWN: SqlType<string> = { name: 'unknown', oid: 705, modifier: -1 };
+export const BPCHAR: SqlType<string> = { name: 'bpchar', oid: 1042, modifier: -1 };
 /**
  * The `citext` extension type in function signatures. For a column or a type name, the type also carries its catalog
  * data.
  */
-export const CITEXT: SqlType = { name: 'citext', oid: CITEXT_OID, modifier: -1 };
-export const VARCHAR: SqlType = { name: 'varchar', oid: 1043, modifier: -1 };
-export const DATE: SqlType = { name: 'date', oid: 1082, modifier: -1 };
-export const TIME: SqlType = { name: 'time', oid: 1083, modifier: -1 };
-export const TIMESTAMP: SqlType = { name: 'timestamp', oid: 1114, modifier: -1 };
-export const TIMESTAMPTZ: SqlType = { name: 'timestamptz', oid: 1184, modifier: -1 };
-export const TIMETZ: SqlType = { name: 'timetz', oid: 1266, modifier: -1 };
-export const INTERVAL: SqlType = { name: 'interval', oid: 1186, modifier: -1 };
-export const NUMERIC: SqlType = { name: 'numeric', oid: 1700, modifier: -1 };
-export const VOID: SqlType = { name: 'void', oid: 2278, modifier: -1 };
-export const UUID: SqlType = { name: 'uuid', oid: 2950, modifier: -1 };
-export const JSONPATH: SqlType = { name: 'jsonpath', oid: 4072, modifier: -1 };
-export const JSONB: SqlType = { name: 'jsonb', oid: 3802, modifier: -1 };
+export const CITEXT: SqlType<string> = { name: 'citext', oid: CITEXT_OID, modifier: -1 };
+export const VARCHAR: SqlType<string> = { name: 'varchar', oid: 1043, modifier: -1 };
+export const DATE: SqlType<number> = { name: 'date', oid: 1082, modifier: -1 };
+export const TIME: SqlType<bigint> = { name: 'time', oid: 1083, modifier: -1 };
+export const TIMESTAMP: SqlType<bigint> = { name: 'timestamp', oid: 1114, modifier: -1 };
+export const TIMESTAMPTZ: SqlType<bigint> = { name: 'timestamptz', oid: 1184, modifier: -1 };
+export const TIMETZ: SqlType<bigint> = { name: 'timetz', oid: 1266, modifier: -1 };
+export const INTERVAL: SqlType<Interval> = { name: 'interval', oid: 1186, modifier: -1 };
+export const NUMERIC: SqlType<Decimal> = { name: 'numeric', oid: 1700, modifier: -1 };
+export const VOID: SqlType<string> = { name: 'void', oid: 2278, modifier: -1 };
+export const UUID: SqlType<string> = { name: 'uuid', oid: 2950, modifier: -1 };
+export const JSONPATH: SqlType<string> = { name: 'jsonpath', oid: 4072, modifier: -1 };
+export const JSONB: SqlType<Uint8Array> = { name: 'jsonb', oid: 3802, modifier: -1 };
 /** The anonymous row type. `recordOf` gives it fields. It cannot be the type of a table column. */
-export const RECORD: SqlType = { name: 'record', oid: 2249, modifier: -1, fields: [] };
+export const RECORD: SqlType<ArrayValue> = { name: 'record', oid: 2249, modifier: -1, fields: [] };
 /** One-dimensional, zero-based array types that the system catalogs use. They print as `1 2 3`. */
-export const INT2VECTOR: SqlType = { name: 'int2vector', oid: 22, modifier: -1, element: INT2 };
-export const OIDVECTOR: SqlType = { name: 'oidvector', oid: 30, modifier: -1, element: OID };
+export const INT2VECTOR: SqlType<ArrayValue<number>> = {
+  name: 'int2vector',
+  oid: 22,
+  modifier: -1,
+  element: INT2,
+};
+export const OIDVECTOR: SqlType<ArrayValue<number>> = {
+  name: 'oidvector',
+  oid: 30,
+  modifier: -1,
+  element: OID,
+};
 
 /** The OID alias types, which are read and printed as object names. */
-export const REGCLASS: SqlType = { name: 'reg', oid: 2205, modifier: -1 };
-export const REGTYPE: SqlType = { name: 'reg', oid: 2206, modifier: -1 };
-export const REGPROC: SqlType = { name: 'reg', oid: 24, modifier: -1 };
-export const REGPROCEDURE: SqlType = { name: 'reg', oid: 2202, modifier: -1 };
-export const REGOPER: SqlType = { name: 'reg', oid: 2203, modifier: -1 };
-export const REGOPERATOR: SqlType = { name: 'reg', oid: 2204, modifier: -1 };
-export const REGCOLLATION: SqlType = { name: 'reg', oid: 4191, modifier: -1 };
-export const REGCONFIG: SqlType = { name: 'reg', oid: 3734, modifier: -1 };
-export const REGDICTIONARY: SqlType = { name: 'reg', oid: 3769, modifier: -1 };
-export const REGNAMESPACE: SqlType = { name: 'reg', oid: 4089, modifier: -1 };
-export const REGROLE: SqlType = { name: 'reg', oid: 4096, modifier: -1 };
+export const REGCLASS: SqlType<number> = { name: 'reg', oid: 2205, modifier: -1 };
+export const REGTYPE: SqlType<number> = { name: 'reg', oid: 2206, modifier: -1 };
+export const REGPROC: SqlType<number> = { name: 'reg', oid: 24, modifier: -1 };
+export const REGPROCEDURE: SqlType<number> = { name: 'reg', oid: 2202, modifier: -1 };
+export const REGOPER: SqlType<number> = { name: 'reg', oid: 2203, modifier: -1 };
+export const REGOPERATOR: SqlType<number> = { name: 'reg', oid: 2204, modifier: -1 };
+export const REGCOLLATION: SqlType<number> = { name: 'reg', oid: 4191, modifier: -1 };
+export const REGCONFIG: SqlType<number> = { name: 'reg', oid: 3734, modifier: -1 };
+export const REGDICTIONARY: SqlType<number> = { name: 'reg', oid: 3769, modifier: -1 };
+export const REGNAMESPACE: SqlType<number> = { name: 'reg', oid: 4089, modifier: -1 };
+export const REGROLE: SqlType<number> = { name: 'reg', oid: 4096, modifier: -1 };
 /**
  * Opaque types, whose datums are strings. Except for `aclitem` and `xid8`, they occur only in the system catalogs and
  * are never interpreted.
  */
-export const ACLITEM: SqlType = { name: 'opaque', oid: 1033, modifier: -1 };
-export const PG_NODE_TREE: SqlType = { name: 'opaque', oid: 194, modifier: -1 };
-export const XID: SqlType = { name: 'opaque', oid: 28, modifier: -1 };
-export const XID8: SqlType = { name: 'opaque', oid: 5069, modifier: -1 };
+export const ACLITEM: SqlType<string> = { name: 'opaque', oid: 1033, modifier: -1 };
+export const PG_NODE_TREE: SqlType<string> = { name: 'opaque', oid: 194, modifier: -1 };
+export const XID: SqlType<string> = { name: 'opaque', oid: 28, modifier: -1 };
+export const XID8: SqlType<string> = { name: 'opaque', oid: 5069, modifier: -1 };
 const PG_NDISTINCT: SqlType = { name: 'opaque', oid: 3361, modifier: -1 };
 const PG_DEPENDENCIES: SqlType = { name: 'opaque', oid: 3402, modifier: -1 };
 const PG_MCV_LIST: SqlType = { name: 'opaque', oid: 5017, modifier: -1 };
@@ -452,11 +467,14 @@ export function withoutDomain(type: SqlType): SqlType {
  * Returns the type with a different modifier. A domain is returned unchanged, because its modifier is part of its
  * definition.
  */
-export function withModifier(type: SqlType, modifier: number): SqlType {
+export function withModifier<T>(type: SqlType<T>, modifier: number): SqlType<T> {
   return type.modifier === modifier || type.domain !== undefined ? type : { ...type, modifier };
 }
 
 /** Returns the type `element[]`, or undefined if it does not exist. Multidimensional arrays have the same type. */
+export function arrayOf<T extends Value>(
+  element: SqlType<T>,
+): SqlType<ArrayValue<T | null>> | undefined;
 export function arrayOf(element: SqlType): SqlType | undefined {
   if (element.domain !== undefined || element.name === 'record') {
     return { name: 'array', oid: arrayOidOf(element), modifier: -1, element };
@@ -467,7 +485,7 @@ export function arrayOf(element: SqlType): SqlType | undefined {
   return array === undefined ? undefined : withModifier(array, element.modifier);
 }
 
-export function recordOf(fields: readonly RecordField[]): SqlType {
+export function recordOf(fields: readonly RecordField[]): SqlType<ArrayValue> {
   return { ...RECORD, fields };
 }
 

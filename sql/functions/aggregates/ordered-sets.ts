@@ -6,7 +6,7 @@ import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { mapArray } from '../../types/arrays/array.ts';
-import type { ArrayValue, Datum, Interval } from '../../types/datum.ts';
+import type { ArrayValue, Datum, Interval, Value } from '../../types/datum.ts';
 import { formatFloat4 } from '../../types/numeric/float-format.ts';
 import {
   addIntervals,
@@ -147,7 +147,7 @@ export const ORDERED_SETS: readonly OrderedSetEntry[] = [
     { type: INTERVAL, percentile: BETWEEN_INTERVALS },
   ].flatMap(({ type, percentile }) => [
     entry('percentile_cont', [FLOAT8, type], type, one(percentile)),
-    entry('percentile_cont', [FLOATS, type], must(arrayOf(type)), several(percentile)),
+    entry('percentile_cont', [FLOATS, type], must(arrayOf<Value>(type)), several(percentile)),
   ]),
   entry('percentile_disc', [FLOAT8, 'anyelement'], 'anyelement', one(DISCRETE)),
   entry('percentile_disc', [FLOATS, 'anyelement'], 'anyarray', several(DISCRETE)),

@@ -161,7 +161,7 @@ function offsetAt(micros: bigint, zone: TimeZone): number {
 
 type Extract = (field: string, value: Datum, ctx: EvalContext) => Decimal | null;
 
-const EXTRACTORS: readonly (readonly [typeof DATE, Extract, 'immutable' | 'stable'])[] = [
+const EXTRACTORS: readonly (readonly [SqlType, Extract, 'immutable' | 'stable'])[] = [
   [DATE, (field, value) => extractFromDate(field, value as number), 'immutable'],
   [TIME, (field, value) => extractFromTime(field, value as bigint), 'immutable'],
   [

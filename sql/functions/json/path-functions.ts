@@ -1,5 +1,6 @@
 /** Functions and operators that query jsonb values with SQL/JSON paths. */
 import { SqlError } from '../../errors/sql-error.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
 import { parseJsonPath } from '../../types/json/json-path-parser.ts';
@@ -104,7 +105,7 @@ export const PATH_FUNCTIONS: readonly FunctionEntry[] = FORMS.flatMap(
   ({ suffix, usesZone, volatility }) => {
     const define = (
       name: string,
-      result: typeof JSONB,
+      result: SqlType,
       ask: (question: PathQuery) => Datum,
     ): readonly FunctionEntry[] =>
       COUNTS.map((count) =>

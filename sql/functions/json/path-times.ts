@@ -145,8 +145,8 @@ export function comparePathTimes(
   usesZone: boolean,
   ctx: EvalContext,
 ): number | undefined {
-  const order = [DATE, TIMESTAMP, TIMESTAMPTZ];
-  const kinds = [order, [TIME, TIMETZ]].find((types) => types.includes(a.type));
+  const order: readonly SqlType[] = [DATE, TIMESTAMP, TIMESTAMPTZ];
+  const kinds = [order, [TIME, TIMETZ]].find((types: readonly SqlType[]) => types.includes(a.type));
   if (kinds?.includes(b.type) !== true) return undefined;
   const type = kinds.indexOf(a.type) > kinds.indexOf(b.type) ? a.type : b.type;
   const [x, y] = [a, b].map((each): Datum => {

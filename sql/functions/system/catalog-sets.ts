@@ -1,6 +1,6 @@
 /** Set-returning functions that clients use to read the system catalogs, such as `pg_get_keywords` and `aclexplode`. */
 import { listArray } from '../../types/arrays/array.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum, Value } from '../../types/datum.ts';
 import { KEYWORD_CLASSES, NEEDS_AS_WORDS } from '../../parser/lexer/keywords.ts';
 import {
   ACLITEM,
@@ -63,7 +63,7 @@ function* exploded(list: Datum, { objectNames }: EvalContext): Iterable<Datum> {
 
 const ARRAYS: readonly (readonly [SqlType, SqlType])[] = [
   [INT2VECTOR, INT2],
-  ...[INT2, OID, TEXT].map((element) => [arrayOf(element) ?? element, element] as const),
+  ...[INT2, OID, TEXT].map((element) => [arrayOf<Value>(element) ?? element, element] as const),
 ];
 
 export const CATALOG_SETS: readonly SetEntry[] = [

@@ -26,7 +26,7 @@ function routineInfoFunction(
   name: string,
   answer: (hooks: RoutineHooks, oid: number, more: Datum | undefined) => Datum,
   moreTypes: readonly SqlType[] = [],
-  resultType = TEXT,
+  resultType: SqlType = TEXT,
 ): FunctionEntry {
   return entry(
     name,

@@ -164,7 +164,7 @@ export const HSTORE_TYPE: TypeModule<string> = {
 };
 
 /** The `hstore` type in function signatures. For a column or a type name, the schema comes from the catalog instead. */
-export const HSTORE: SqlType = {
+export const HSTORE: SqlType<string> = {
   ...typeOfModule(HSTORE_TYPE),
   enumeration: { schema: 'public', name: 'hstore', labels: [] },
 };

@@ -75,6 +75,6 @@ export function sendInt8(value: bigint, writer: ByteWriter): void {
   writer.u32(Number(BigInt.asUintN(32, value)));
 }
 
-export function typeOfModule({ oid }: Pick<TypeModule, 'oid'>): SqlType {
+export function typeOfModule<T extends Datum>({ oid }: TypeModule<T>): SqlType<NonNullable<T>> {
   return { name: 'module', oid, modifier: -1 };
 }
