@@ -143,8 +143,10 @@ export class GraphComparison {
         renames === undefined
           ? original
           : original.replace(new RegExp(`${renames[0]}(?!\\w)`, 'g'), renames[1]);
-      const lines = mismatches(await this.#both((each) => each.probe(probe)));
-      if (this.#report('use', lines.reverse(), [sql, probe], object)) return;
+      const results = await this.#both((each) => each.probe(probe));
+      // PostgreSQL fails to start a savepoint right after it has dropped a domain's constraint.
+      if (results[0][0]?.startsWith('ERROR XX000')) continue;
+      if (this.#report('use', mismatches(results).reverse(), [sql, probe], object)) return;
     }
     const dependencies = await this.#both((each) => each.dependencies());
     this.#report('dependencies', unknown(dependencies), [sql], object);
@@ -175,7 +177,9 @@ export class GraphComparison {
   /** Records a difference if there are any lines, and returns whether there are. */
   #report(aspect: string, lines: string[], statements: string[], object?: GraphObject): boolean {
     if (lines.length === 0) return false;
-    const shown = lines.slice(0, LINES_SHOWN_MAX);
+    // A wrong count of dropped objects says less than the lines that name them.
+    const isCount = (line: string): number => Number(/cascades to \d+ other/.test(line));
+    const shown = lines.sort((a, b) => isCount(a) - isCount(b)).slice(0, LINES_SHOWN_MAX);
     const wanted = namesIn([...statements, ...shown].join(' '));
     if (object !== undefined) {
       // If the lines do not name the object that causes the difference, any user can be the cause.
@@ -183,6 +187,11 @@ export class GraphComparison {
       const isNamed = aspect !== 'use' && wanted.some((name) => !own.has(name));
       wanted.push(object.name, ...(isNamed ? [] : this.#usersOf(object).map(({ name }) => name)));
     }
+    // Messages describe a cast by its types, without its generated name.
+    if (shown.some((line) => line.includes('cast from')))
+      wanted.push(
+        ...this.#objects.map(({ name }) => name).filter((name) => name.startsWith('cast')),
+      );
     const script = [
       `-- seed ${this.#seed}`,
       ...['begin', ...this.#ddlOf(wanted)].map((sql) => `${sql};`),
@@ -190,7 +199,7 @@ export class GraphComparison {
       ...shown.map((line) => `-- ${line}`),
       'rollback;',
     ].join('\n');
-    this.#differences.push({ title: `${aspect}: ${shapeOf(lines[0]!)}`, script });
+    this.#differences.push({ title: `${aspect}: ${shapeOf(shown[0]!)}`, script });
     return true;
   }
 }

@@ -446,7 +446,7 @@ insert into ${ref} values (1, 1)`;
     const alter = `alter type ${ref}`;
     this.#addOwned('type', named, {
       ddl: `create type ${ref} as (head int, tail ${sql})`,
-      probe: `select to_jsonb('(1,)'::${ref})`,
+      probe: `select jsonb_populate_record(null::${ref}, '{"head": 1}')`,
       extra: [
         ...drops(`${alter} drop attribute head`),
         { sql: `${alter} rename attribute head to head_new cascade` },
