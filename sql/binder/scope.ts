@@ -3,15 +3,20 @@
  * and CTEs. It also records which calls are allowed there, such as aggregates. A subquery's scope has the outer scope
  * as `parent`, which is how correlated references are resolved. Scopes are immutable, except for `Cte.readers`.
  */
+import type { Window, ColumnRef, CommonTableExpr } from '../parser/ast/ast.ts';
+import type {
+  WindowCallRel,
+  SetCallRel,
+  AggregateCallRel,
+  RelColumn,
+  SharedQuery,
+  WorkingRel,
+} from '../algebra/rel.ts';
 import { ambiguousColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { AggregateCallRel, RelColumn, SharedQuery, WorkingRel } from '../algebra/rel.ts';
-import type { ColumnRef, CommonTableExpr } from '../parser/ast/ast.ts';
 import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import type { SetCallCollector } from './calls/set-calls.ts';
-import type { WindowCollector } from './queries/windows.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
 import type { KnownTables } from './missing-name.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
@@ -88,6 +93,23 @@ export interface GroupingCall {
   readonly position: number;
 }
 
+/** Collects the set-returning calls of a query level (calls/set-calls.ts). */
+export interface SetCalls {
+  /** The text position of every call, including duplicates. */
+  readonly positions: readonly number[];
+  add(call: SetCallRel, position: number): Scalar;
+  isIn(scalar: Scalar): boolean;
+}
+
+export type WindowCallParts = Pick<WindowCallRel, 'fn' | 'args' | 'filter'>;
+
+/** Collects the window function calls of a query level (queries/windows.ts). */
+export interface WindowCalls {
+  add(ctx: BindContext, parts: WindowCallParts, over: Window, position: number): Scalar;
+  /** Returns the text position of a call whose result is one of `columns`. */
+  positionOf(columns: ReadonlySet<ColumnId>): number | undefined;
+}
+
 /** Collects the aggregate calls of one query level. */
 export class AggregateCollector {
   readonly calls: AggregateCallRel[] = [];
@@ -129,8 +151,8 @@ interface ScopeParts {
   /** The name of the clause in error messages, such as `WHERE` or `JOIN conditions`. */
   readonly clause?: string;
   readonly aggregates?: AggregateCollector | undefined;
-  readonly setCalls?: SetCallCollector | undefined;
-  readonly windows?: WindowCollector | undefined;
+  readonly setCalls?: SetCalls | undefined;
+  readonly windows?: WindowCalls | undefined;
 }
 
 export class Scope {
@@ -143,9 +165,9 @@ export class Scope {
   /** Undefined if aggregates are not allowed in this clause. */
   readonly aggregates: AggregateCollector | undefined;
   /** Undefined if set-returning functions are not allowed in this clause. */
-  readonly setCalls: SetCallCollector | undefined;
+  readonly setCalls: SetCalls | undefined;
   /** Undefined if window functions are not allowed in this clause. */
-  readonly windows: WindowCollector | undefined;
+  readonly windows: WindowCalls | undefined;
 
   constructor(parts: ScopeParts = {}) {
     this.parent = parts.parent;

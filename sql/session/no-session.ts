@@ -5,7 +5,7 @@
  */
 import type { Addresses } from '../functions/system/socket-address.ts';
 import { internalError } from '../errors/sql-error.ts';
-import type { RelatedTables } from '../exec/constraints/referential-work.ts';
+import type { RelatedTables } from '../exec/constraints/referential-ports.ts';
 import type {
   AdvisoryHooks,
   CatalogLookups,

@@ -19,7 +19,7 @@ import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { LeaderRunBackoff } from './run/row-program.ts';
 import type { NodeMemory } from '../exec/node-memory.ts';
 import type { RunQueue } from '../exec/run-queue.ts';
-import type { RelatedTables } from '../exec/constraints/referential-work.ts';
+import type { RelatedTables } from '../exec/constraints/referential-ports.ts';
 import type { SeededRandom } from '../functions/math/seeded-random.ts';
 import { AdvisoryLocks } from './advisory-locks.ts';
 import type { Replayer } from './conflicts/replay.ts';

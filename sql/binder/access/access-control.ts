@@ -14,11 +14,10 @@ import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../../algebra/walk
 import { usedOrdinals } from '../../catalog/index-parts.ts';
 import { requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
 import { requireStillExists } from '../../catalog/roles/snapshot-privileges.ts';
-import type { RelationAccess } from './access-log.ts';
+import type { RelationAccess, TablePolicies, Command } from './access-log.ts';
 import type { BindContext } from '../bind-context.ts';
 import { TRUE } from '../expressions/coerce.ts';
 import { addQueryReads, addScalarReads } from './column-reads.ts';
-import type { Command, TablePolicies } from './row-security.ts';
 import { NOT_YET_CHECKED } from './row-security.ts';
 
 /**

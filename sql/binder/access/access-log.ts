@@ -4,10 +4,11 @@
  * privileges the statement needs on each relation.
  */
 import type { RelColumn, ScanRel } from '../../algebra/rel.ts';
-import type { ColumnId } from '../../algebra/scalar.ts';
+import type { PolicyCheck } from '../../algebra/change.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
-import type { TablePolicies } from './row-security.ts';
+import type { PolicyCommand } from '../../parser/ast/ast-policy.ts';
 
 /**
  * Provides the current privileges of roles. A caller that caches a plan must invalidate it when these privileges
@@ -41,4 +42,21 @@ export interface RelationAccess {
   scan?: ScanRel;
   /** Set if row security applies to the role. */
   policies?: TablePolicies | undefined;
+}
+
+export type Command = Exclude<PolicyCommand, 'all'>;
+
+/** The row security policies that apply to one reference to a table (row-security.ts). */
+export interface TablePolicies {
+  /** Returns the condition that a row must satisfy to be visible to all of `commands`. */
+  visibleTo(commands: readonly Command[]): Scalar;
+  /** Returns the checks for new rows. With `isReading`, the rows must also pass the SELECT policies. */
+  checksOf(command: 'insert' | 'update', isReading: boolean): readonly PolicyCheck[];
+  /**
+   * The checks for the existing row that ON CONFLICT DO UPDATE would change. An invisible row raises an error instead
+   * of being skipped.
+   */
+  readonly checksOfOld: readonly PolicyCheck[];
+  /** Returns the checks for an existing row that MERGE would update or delete. */
+  checksOfTarget(command: 'update' | 'delete'): readonly PolicyCheck[];
 }

@@ -3,6 +3,7 @@
  * user or the owner of a view, but `current_user` in a policy is always the user. access-control.ts decides which
  * conditions a statement needs and adds them to its tree.
  */
+import type { Command, TablePolicies } from './access-log.ts';
 import type { PolicyCheck } from '../../algebra/change.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { scalarKey } from '../../algebra/scalar-key.ts';
@@ -16,7 +17,6 @@ import { PUBLIC } from '../../catalog/roles/acl.ts';
 import { isFilteredByRowSecurity } from '../../catalog/row-security.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { PolicyCommand } from '../../parser/ast/ast-policy.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import type { BindContext } from '../bind-context.ts';
@@ -26,8 +26,6 @@ import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { and, or } from '../expressions/predicates.ts';
 import type { ScopeColumn } from '../scope.ts';
 import { Scope } from '../scope.ts';
-
-export type Command = Exclude<PolicyCommand, 'all'>;
 
 /**
  * Placeholder guard of a scan whose policies have not been added yet. It rejects every row, and is recognized by object
@@ -41,11 +39,11 @@ export const NOT_YET_CHECKED: Scalar = { ...FALSE };
  */
 export function policiesOn(ctx: BindContext, scan: ScanRel): TablePolicies | undefined {
   return isFilteredByRowSecurity(scan.table, ctx.privileges, ctx)
-    ? new TablePolicies(ctx, scan)
+    ? new BoundPolicies(ctx, scan)
     : undefined;
 }
 
-export class TablePolicies {
+class BoundPolicies implements TablePolicies {
   readonly #ctx: BindContext;
   readonly #scan: ScanRel;
 
@@ -54,26 +52,19 @@ export class TablePolicies {
     this.#scan = scan;
   }
 
-  /** Returns the condition that a row must satisfy to be visible to all of `commands`. */
   visibleTo(commands: readonly Command[]): Scalar {
     return and(distinct(commands.flatMap((each) => this.#using(each))).map((rule) => rule.scalar));
   }
 
-  /** Returns the checks for new rows. With `isReading`, the rows must also pass the SELECT policies. */
   checksOf(command: 'insert' | 'update', isReading: boolean): readonly PolicyCheck[] {
     const rules = this.#rules(command, ({ check, using }) => check ?? using);
     return this.#asChecks(isReading ? [...rules, ...this.#using('select')] : rules, 'new row');
   }
 
-  /**
-   * The checks for the existing row that ON CONFLICT DO UPDATE would change. An invisible row raises an error instead
-   * of being skipped.
-   */
   get checksOfOld(): readonly PolicyCheck[] {
     return this.#asChecks([...this.#using('update'), ...this.#using('select')], 'row in conflict');
   }
 
-  /** Returns the checks for an existing row that MERGE would update or delete. */
   checksOfTarget(command: 'update' | 'delete'): readonly PolicyCheck[] {
     return this.#asChecks(this.#using(command), 'target row');
   }

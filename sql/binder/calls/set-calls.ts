@@ -3,6 +3,7 @@
  * is replaced by a column in the surrounding expression. For each input row the calls run in lockstep, and calls nested
  * in arguments run first (PostgreSQL manual, section 38.5.9).
  */
+import type { SetCalls } from '../scope.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
@@ -25,12 +26,11 @@ import type { ExprBinder } from '../expressions/expr-binder.ts';
 const HINT = 'You might be able to move the set-returning function into a LATERAL FROM item.';
 
 /** Collects the set-returning calls of one query level. */
-export class SetCallCollector {
+export class SetCallCollector implements SetCalls {
   #calls: readonly SetCallRel[] = [];
   readonly #byKey = new Map<string, SetCallRel>();
   /** The columns created by `shared`. */
   readonly #shared = new Set<ColumnId>();
-  /** The text position of every call, including duplicates. */
   readonly positions: number[] = [];
 
   get calls(): readonly SetCallRel[] {

@@ -3,6 +3,7 @@
  * PostgreSQL, window definitions are bound after the rest of the SELECT, and windows are computed after grouping and
  * HAVING.
  */
+import type { WindowCallParts, WindowCalls } from '../scope.ts';
 import { must } from '../../../src/base/assert.ts';
 import type {
   FrameBoundRel,
@@ -11,7 +12,6 @@ import type {
   Rel,
   RelColumn,
   SortKeyRel,
-  WindowCallRel,
 } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import { scalarKey, windowCallDetail } from '../../algebra/scalar-key.ts';
@@ -49,13 +49,11 @@ import { startOf } from '../start-of.ts';
 /** The clause name for a window's PARTITION BY and ORDER BY expressions. */
 export const WINDOW_DEFINITION = 'window definitions';
 
-type CallParts = Pick<WindowCallRel, 'fn' | 'args' | 'filter'>;
-
 /** An unbound window definition and its calls. Identical unnamed definitions share one entry. */
 interface UnboundWindow {
   readonly name: string | undefined;
   readonly spec: WindowSpec;
-  readonly calls: (CallParts & { readonly column: RelColumn })[];
+  readonly calls: (WindowCallParts & { readonly column: RelColumn })[];
 }
 
 interface Definition {
@@ -71,7 +69,7 @@ const DEFAULT_FRAME: FrameRel = {
   exclusion: undefined,
 };
 
-export class WindowCollector {
+export class WindowCollector implements WindowCalls {
   readonly #written: UnboundWindow[];
   /** The unnamed windows, keyed by `textOf`. */
   readonly #unnamed = new Map<string, UnboundWindow>();
@@ -88,7 +86,6 @@ export class WindowCollector {
     return this.#places.length > 0;
   }
 
-  /** Returns the text position of a window function call whose result is one of `columns`. */
   positionOf(columns: ReadonlySet<ColumnId>): number | undefined {
     return this.#places.find(({ id }) => columns.has(id))?.position;
   }
@@ -101,7 +98,7 @@ export class WindowCollector {
     this.#isSelectListBound = true;
   }
 
-  add(ctx: BindContext, parts: CallParts, over: Window, position: number): Scalar {
+  add(ctx: BindContext, parts: WindowCallParts, over: Window, position: number): Scalar {
     const written = this.#find(ctx, over);
     const detail = windowCallDetail({ ...parts, frame: DEFAULT_FRAME });
     const operands = scalarsOfWindowCall({ ...parts, frame: DEFAULT_FRAME });
@@ -393,7 +390,7 @@ export function bindWindowCall(
   { ctx, scope }: ExprBinder,
   call: FunctionCall,
   over: Window,
-  bind: () => CallParts,
+  bind: () => WindowCallParts,
 ): Scalar {
   const { position } = call;
   const sets = scope.setCalls?.positions.length ?? 0;

@@ -10,11 +10,15 @@ import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/inheritance-tree.ts';
-import { isPartitioned, membersOf } from '../../catalog/inheritance-tree.ts';
-import { readDescendants, treeOf } from '../../catalog/inheritance-tree.ts';
+import {
+  isPartitioned,
+  membersOf,
+  readDescendants,
+  treeOf,
+} from '../../catalog/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { noRowKey } from '../tables/partition-routes.ts';
-import type { RelatedTables } from './referential-work.ts';
+import type { RelatedTables } from './referential-ports.ts';
 import { codecOf } from '../tables/table-codec.ts';
 
 /** Whether a foreign key references a partitioned ancestor of this table. */

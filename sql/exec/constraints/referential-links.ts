@@ -10,7 +10,7 @@ import { isPartitioned } from '../../catalog/inheritance-tree.ts';
 import { currentPartitionTree } from './partition-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { linkOf } from './foreign-key-link.ts';
-import type { ReferentialPorts, RelatedTables } from './referential-work.ts';
+import type { ReferentialPorts, RelatedTables } from './referential-ports.ts';
 
 export class ReferentialLinks {
   readonly #ports: Pick<ReferentialPorts, 'tables' | 'txn'>;

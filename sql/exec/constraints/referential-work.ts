@@ -5,25 +5,23 @@
  * (triggers/event-queue.ts) for the handlers in referential-checks.ts, referential-actions.ts, key-rechecks.ts and
  * triggers/.
  */
+import type { ReferentialPorts } from './referential-ports.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import type { KvReads, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
-import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../../catalog/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../../catalog/inheritance-tree.ts';
-import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Deferral, DeferredConstraints, DueEvents } from './deferred-constraints.ts';
 import { hasReferencedAncestor, referencedAncestors } from './partition-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { KeyRecheck, currentIndex } from './key-rechecks.ts';
-import type { ExecPorts } from '../operator.ts';
 import { ReferentialActionHandler } from './referential-actions.ts';
 import { ReferenceCheck } from './referential-checks.ts';
 import { ReferentialLinks, areReferencesEnforced } from './referential-links.ts';
 import { codecOf } from '../tables/table-codec.ts';
-import type { CompiledCheck, RowWatcher } from '../tables/table-writer.ts';
+import type { RowWatcher } from '../tables/table-writer.ts';
 import type { EventHandler } from '../triggers/event-queue.ts';
 import { EventQueue } from '../triggers/event-queue.ts';
 import type { IncomingKey, TableConstraints } from '../triggers/row-events.ts';
@@ -31,38 +29,7 @@ import { RowEvents } from '../triggers/row-events.ts';
 import { AfterRowTrigger } from '../triggers/row-triggers.ts';
 import type { TableChange } from '../triggers/statement-triggers.ts';
 import { ChangeGroups, ChangeScope } from '../triggers/statement-triggers.ts';
-import type { TriggerHost } from '../triggers/trigger-host.ts';
 import { isStatementError } from '../triggers/trigger-host.ts';
-
-/** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */
-export interface RelatedTables {
-  /** Returns the table's descriptor as the transaction sees it. */
-  byId(id: number): Steps<TableDescriptor | undefined>;
-  /** Returns the newest descriptor of the table that this node has cached. */
-  cached(id: number): TableDescriptor | undefined;
-  /** Drops the cached descriptor of a table, because it may be outdated. */
-  forget(id: number): void;
-  /** Reports that `rows` rows of the table have been written. */
-  countChanges(id: number, rows: number): void;
-  checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
-  defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
-  readonly triggers: TriggerHost;
-  /** The deferred constraint checks of the transaction. */
-  readonly deferred: DeferredConstraints;
-}
-
-export interface ReferentialPorts extends ExecPorts {
-  readonly txn: KvTxn;
-  readonly lock: LockOptions;
-  readonly isInBlock: boolean;
-  readonly ctx: EvalContext;
-  readonly tables: RelatedTables;
-  /** Reads the tables as they were before the statement. Used by trigger functions that are not volatile. */
-  readonly reads?: KvReads | undefined;
-  /** Whether the statement has several data-modifying parts, through WITH or MERGE. */
-  readonly hasSeveralChanges?: boolean;
-  readonly newRowId: () => bigint;
-}
 
 /** The per-statement state that event handlers use. */
 export type EventContext = Omit<ReferentialWork, 'finish' | 'fireDeferred'>;

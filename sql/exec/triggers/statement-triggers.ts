@@ -16,7 +16,7 @@ import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { recordOf } from '../../catalog/row-types.ts';
 import type { TriggerEvent, TriggerTiming } from '../../parser/ast/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import type { ReferentialPorts } from '../constraints/referential-work.ts';
+import type { ReferentialPorts } from '../constraints/referential-ports.ts';
 import type { EventHandler, EventQueue } from './event-queue.ts';
 import { TransitionTable } from './transition-table.ts';
 import type { Transition } from './trigger-host.ts';

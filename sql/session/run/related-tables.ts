@@ -6,7 +6,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { DeferredConstraints } from '../../exec/constraints/deferred-constraints.ts';
-import type { RelatedTables } from '../../exec/constraints/referential-work.ts';
+import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -1,0 +1,40 @@
+/** What foreign keys, deferrable constraints and triggers need from their statement and session. */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { KvReads, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { DeferredConstraints } from './deferred-constraints.ts';
+import type { ExecPorts } from '../operator.ts';
+import type { CompiledCheck } from '../tables/table-writer.ts';
+import type { TriggerHost } from '../triggers/trigger-host.ts';
+
+/** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */
+export interface RelatedTables {
+  /** Returns the table's descriptor as the transaction sees it. */
+  byId(id: number): Steps<TableDescriptor | undefined>;
+  /** Returns the newest descriptor of the table that this node has cached. */
+  cached(id: number): TableDescriptor | undefined;
+  /** Drops the cached descriptor of a table, because it may be outdated. */
+  forget(id: number): void;
+  /** Reports that `rows` rows of the table have been written. */
+  countChanges(id: number, rows: number): void;
+  checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
+  defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
+  readonly triggers: TriggerHost;
+  /** The deferred constraint checks of the transaction. */
+  readonly deferred: DeferredConstraints;
+}
+
+export interface ReferentialPorts extends ExecPorts {
+  readonly txn: KvTxn;
+  readonly lock: LockOptions;
+  readonly isInBlock: boolean;
+  readonly ctx: EvalContext;
+  readonly tables: RelatedTables;
+  /** Reads the tables as they were before the statement. Used by trigger functions that are not volatile. */
+  readonly reads?: KvReads | undefined;
+  /** Whether the statement has several data-modifying parts, through WITH or MERGE. */
+  readonly hasSeveralChanges?: boolean;
+  readonly newRowId: () => bigint;
+}
