@@ -1,17 +1,18 @@
 /**
- * The top of the SQL grammar. It dispatches on a statement's first keyword and parses lists of statements separated by
- * semicolons. The grammar is a chain of subclasses, one per file: from `GrammarBase` through types, expressions and
- * queries up to schema statements, roles and routines.
+ * The complete SQL grammar: a parser with the rules of all modules, and the entry points that parse a list of
+ * statements, part of a long list, or an expression.
  *
  * One instance serves the whole process, because it keeps no state between calls.
  */
 import type { ParsedStatement, Statement } from '../ast/ast-statement.ts';
 import type { GrammarOptions, Rule } from './parser.ts';
-import { RoutineGrammar } from './schema/routine.ts';
+import { Parser } from './parser.ts';
+import { STATEMENT_MODULES } from './all-statements.ts';
+import { dispatchGrammar } from './dispatch.ts';
+import { expressionGrammar } from './expressions/expression.ts';
+import { queryGrammar } from './queries/query.ts';
 import type { SqlToken } from '../lexer/tokens.ts';
-import { intoTable } from './into-table.ts';
 import * as T from '../lexer/tokens.ts';
-import { K } from '../lexer/tokens.ts';
 import type { Expr } from '../ast/ast.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { LongList, ParserInput } from './long-lists.ts';
@@ -19,9 +20,14 @@ import type { LongList, ParserInput } from './long-lists.ts';
 /** Number of tokens to parse between opportunities to yield. */
 export const STEP_TOKENS = 512;
 
-export class Grammar extends RoutineGrammar {
+export class Grammar extends Parser {
+  readonly #statement: Rule<Statement> = this.use(dispatchGrammar).statement;
+  readonly #valuesRow: Rule<Expr[]> = this.use(queryGrammar).valuesRow;
+  readonly #expr: Rule<Expr> = this.use(expressionGrammar).expr;
+
   constructor(options: GrammarOptions) {
     super(options);
+    for (const module of STATEMENT_MODULES) this.use(module);
     if ('recorder' in options) this.performSelfAnalysis();
     else this.selfAnalysisDone = true;
   }
@@ -49,7 +55,7 @@ export class Grammar extends RoutineGrammar {
   #parseStatement(): ParsedStatement {
     this.beginStatement();
     const start = this.here();
-    const statement = this.statement();
+    const statement = this.#statement();
     this.parseDeferredParts();
     if (!this.isNext(T.Semicolon) && !this.isAtEnd()) throw this.syntaxErrorAt(this.LA(1));
     const { parameterCount, asOf } = this;
@@ -66,8 +72,8 @@ export class Grammar extends RoutineGrammar {
     const end = list.next + STEP_TOKENS;
     try {
       return list.isOfRows
-        ? this.extendList(list, list.rows, () => this.valuesRow(), end)
-        : this.extendList(list, list.expressions, () => this.expr(), end);
+        ? this.extendList(list, list.rows, () => this.#valuesRow(), end)
+        : this.extendList(list, list.expressions, () => this.#expr(), end);
     } catch (error) {
       if (error instanceof SqlError) return false;
       throw error;
@@ -80,7 +86,7 @@ export class Grammar extends RoutineGrammar {
   parseExpression(text: string, tokens: SqlToken[]): Expr {
     this.open({ text, tokens });
     try {
-      const expr = this.expr();
+      const expr = this.#expr();
       this.parseDeferredParts();
       if (!this.isAtEnd()) throw this.syntaxErrorAt(this.LA(1));
       return expr;
@@ -92,54 +98,4 @@ export class Grammar extends RoutineGrammar {
   private isAtEnd(): boolean {
     return this.LA(1).tokenType.name === 'EOF';
   }
-
-  protected readonly statement: Rule<Statement> = this.RULE('statement', (): Statement =>
-    this.OR<Statement>([
-      {
-        ALT: () => {
-          const statement = this.SUBRULE(this.dataStatement);
-          return this.RECORDING_PHASE ? statement : intoTable(statement);
-        },
-      },
-      { ALT: () => this.SUBRULE(this.begin) },
-      { ALT: () => this.SUBRULE(this.commit) },
-      { ALT: () => this.SUBRULE(this.rollback) },
-      { ALT: () => this.SUBRULE(this.savepoint) },
-      { ALT: () => this.SUBRULE(this.release) },
-      { ALT: () => this.SUBRULE(this.set) },
-      { ALT: () => this.SUBRULE(this.show) },
-      { ALT: () => this.SUBRULE(this.resetVariable) },
-      { ALT: () => this.SUBRULE(this.discard) },
-      { ALT: () => this.SUBRULE(this.prepare) },
-      { ALT: () => this.SUBRULE(this.execute) },
-      { ALT: () => this.SUBRULE(this.deallocate) },
-      { ALT: () => this.SUBRULE(this.declareCursor) },
-      { ALT: () => this.SUBRULE(this.fetch) },
-      { ALT: () => this.SUBRULE(this.closeCursor) },
-      { ALT: () => this.SUBRULE(this.copy) },
-      { ALT: () => this.SUBRULE(this.explain) },
-      { GATE: () => this.isRoleSecond(), ALT: () => this.SUBRULE(this.createRole) },
-      { GATE: () => this.isRoleSecond(), ALT: () => this.SUBRULE(this.alterRole) },
-      { GATE: () => this.isRoleSecond(), ALT: () => this.SUBRULE(this.dropRole) },
-      { GATE: () => this.isSecond(K.database), ALT: () => this.SUBRULE(this.databaseStatement) },
-      { GATE: () => this.isSecond(K.owned), ALT: () => this.SUBRULE(this.ownedObjects) },
-      { GATE: () => this.isSecond(K.default), ALT: () => this.SUBRULE(this.alterDefaults) },
-      { GATE: () => this.isRoutineSecond(), ALT: () => this.SUBRULE(this.routineStatement) },
-      { ALT: () => this.SUBRULE(this.doBlock) },
-      { ALT: () => this.SUBRULE(this.callStatement) },
-      { ALT: () => this.SUBRULE(this.grant) },
-      { ALT: () => this.SUBRULE(this.create) },
-      { ALT: () => this.SUBRULE(this.drop) },
-      { ALT: () => this.SUBRULE(this.alter) },
-      { ALT: () => this.SUBRULE(this.truncate) },
-      { ALT: () => this.SUBRULE(this.upkeep) },
-      { ALT: () => this.SUBRULE(this.vacuum) },
-      { ALT: () => this.SUBRULE(this.analyze) },
-      { ALT: () => this.SUBRULE(this.lockTable) },
-      { ALT: () => this.SUBRULE(this.comment) },
-      { ALT: () => this.SUBRULE(this.notifications) },
-      { ALT: () => this.SUBRULE(this.checkpoint) },
-      { ALT: () => this.SUBRULE(this.refusedStatement) },
-    ]),
-  );
 }

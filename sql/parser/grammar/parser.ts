@@ -1,6 +1,6 @@
 /**
- * The base class of the grammar. It configures chevrotain, and provides PostgreSQL-style syntax errors, nesting limits
- * and the rules for names.
+ * The parser to which the grammar modules add their rules. It configures chevrotain, and provides PostgreSQL-style
+ * syntax errors and nesting limits.
  *
  * The grammar is LL(1), except where a GATE looks further ahead. A syntax error is therefore detected at the first
  * token that cannot continue the statement, which is the token that PostgreSQL's LALR(1) parser reports. Chevrotain's
@@ -20,17 +20,26 @@ import {
   syntaxError,
 } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { AsOf, Expr, Identifier, QualifiedName } from '../ast/ast.ts';
+import type { AsOf, Expr } from '../ast/ast.ts';
 import type { Choices, Lookahead } from './lookahead.ts';
 import { lookaheadOf } from './lookahead.ts';
 import type { DeferredPart } from './deferred-parts.ts';
 import { DeferredParts } from './deferred-parts.ts';
-import { ColumnLabel, ColumnName, Comma, Dot, Invalid, LeftParen } from '../lexer/tokens.ts';
-import { RightBracket, RightParen } from '../lexer/tokens.ts';
+import { Comma, Invalid, LeftParen, RightBracket } from '../lexer/tokens.ts';
 import type { SqlToken } from '../lexer/tokens.ts';
 import type { LongList, ParserInput } from './long-lists.ts';
 
+type Chevrotain = InstanceType<typeof EmbeddedActionsParser>;
+
 export type Rule<Result, Args extends unknown[] = []> = ParserMethod<Args, Result>;
+
+/** Adds a group of rules to the parser, and returns what other modules may use. */
+export type GrammarModule<Exports = unknown> = ($: Parser) => Exports;
+
+type RuleBody = (...args: never[]) => unknown;
+type Rules<Bodies extends Record<string, RuleBody>> = {
+  readonly [Name in keyof Bodies]: Rule<ReturnType<Bodies[Name]>, Parameters<Bodies[Name]>>;
+};
 
 /** Maximum height of the syntax tree, for levels that `CHAIN_MAX` does not cover, such as chained casts and joins. */
 export const TREE_HEIGHT_MAX = 500;
@@ -55,12 +64,47 @@ export function valueOf(token: IToken): string {
   return (token as Partial<SqlToken>).value ?? '';
 }
 
-export class GrammarBase extends EmbeddedActionsParser {
+export class Parser extends EmbeddedActionsParser {
+  // Chevrotain declares its grammar methods as protected, but the modules call them from outside the class.
+  declare readonly LA: Chevrotain['LA'];
+  declare readonly CONSUME: Chevrotain['CONSUME'];
+  declare readonly CONSUME1: Chevrotain['CONSUME1'];
+  declare readonly CONSUME2: Chevrotain['CONSUME2'];
+  declare readonly CONSUME3: Chevrotain['CONSUME3'];
+  declare readonly SUBRULE: Chevrotain['SUBRULE'];
+  declare readonly SUBRULE1: Chevrotain['SUBRULE1'];
+  declare readonly SUBRULE2: Chevrotain['SUBRULE2'];
+  declare readonly SUBRULE3: Chevrotain['SUBRULE3'];
+  declare readonly SUBRULE4: Chevrotain['SUBRULE4'];
+  declare readonly SUBRULE5: Chevrotain['SUBRULE5'];
+  declare readonly SUBRULE6: Chevrotain['SUBRULE6'];
+  declare readonly SUBRULE7: Chevrotain['SUBRULE7'];
+  declare readonly OPTION: Chevrotain['OPTION'];
+  declare readonly OPTION1: Chevrotain['OPTION1'];
+  declare readonly OPTION2: Chevrotain['OPTION2'];
+  declare readonly OPTION3: Chevrotain['OPTION3'];
+  declare readonly OPTION4: Chevrotain['OPTION4'];
+  declare readonly OPTION5: Chevrotain['OPTION5'];
+  declare readonly OPTION6: Chevrotain['OPTION6'];
+  declare readonly OPTION7: Chevrotain['OPTION7'];
+  declare readonly OPTION8: Chevrotain['OPTION8'];
+  declare readonly OR: Chevrotain['OR'];
+  declare readonly OR1: Chevrotain['OR1'];
+  declare readonly OR2: Chevrotain['OR2'];
+  declare readonly OR3: Chevrotain['OR3'];
+  declare readonly OR4: Chevrotain['OR4'];
+  declare readonly OR5: Chevrotain['OR5'];
+  declare readonly MANY: Chevrotain['MANY'];
+  declare readonly MANY1: Chevrotain['MANY1'];
+  declare readonly MANY_SEP: Chevrotain['MANY_SEP'];
+  declare readonly AT_LEAST_ONE: Chevrotain['AT_LEAST_ONE'];
+  declare readonly AT_LEAST_ONE_SEP: Chevrotain['AT_LEAST_ONE_SEP'];
+
   /** Returns the index of the last consumed token. Chevrotain has this method but omits it from its published types. */
   declare protected readonly exportLexerState: () => number;
   declare protected readonly importLexerState: (index: number) => void;
   declare readonly lookAheadFuncsCache: Map<number, Lookahead>;
-  declare private readonly defineRule: (name: string, body: unknown, config: object) => unknown;
+  declare private readonly defineRule: <Body>(name: string, body: Body, config: object) => Body;
   declare private readonly skipValidations: boolean;
   declare private readonly definedRulesNames: string[];
   declare protected selfAnalysisDone: boolean;
@@ -69,6 +113,9 @@ export class GrammarBase extends EmbeddedActionsParser {
    */
   protected readonly tokenMatcher = tokenMatcher;
   readonly #choices: Choices;
+  readonly #isRecorder: boolean;
+  /** The exports of each module that has been added. */
+  readonly #modules = new Map<GrammarModule, unknown>();
   #source = '';
   #lists: ParserInput['lists'];
   #nesting = 0;
@@ -89,19 +136,37 @@ export class GrammarBase extends EmbeddedActionsParser {
     // The token vocabulary is not passed, because chevrotain would number and link the token types again.
     super([EOF], { maxLookahead: 1, ...recording });
     this.#choices = 'choices' in options ? options.choices : {};
+    this.#isRecorder = 'recorder' in options;
   }
 
-  /**
-   * Overrides chevrotain to skip its quadratic check for duplicate rule names. The check is unnecessary because each
-   * rule is a class field with the rule's name.
-   */
-  protected override RULE<Body extends (...args: never[]) => unknown>(
-    name: string,
-    body: Body,
-  ): Rule<ReturnType<Body>, Parameters<Body>> {
-    if (!this.skipValidations) return super.RULE(name, body);
-    this.definedRulesNames.push(name);
-    return this.defineRule(name, body, {}) as Rule<ReturnType<Body>, Parameters<Body>>;
+  /** Returns a module's exports. The first call adds the module's rules to this parser. */
+  use<Exports>(module: GrammarModule<Exports>): Exports {
+    if (!this.#modules.has(module)) this.#modules.set(module, module(this));
+    return this.#modules.get(module) as Exports;
+  }
+
+  /** Defines a rule for each property. Each body must declare its return type, so that rules can be recursive. */
+  rules<Bodies extends Record<string, RuleBody>>(bodies: Bodies): Rules<Bodies> {
+    const rules: Record<string, RuleBody> = {};
+    for (const name in bodies) rules[name] = this.rule(name, bodies[name] as RuleBody);
+    return rules as Rules<Bodies>;
+  }
+
+  /** Defines a rule. Its name must be unique in the whole grammar, which is checked only when validating. */
+  rule<Result, Args extends unknown[]>(name: string, body: Rule<Result, Args>): Rule<Result, Args> {
+    // `RULE` checks for duplicate names, in quadratic time.
+    if (this.skipValidations) this.definedRulesNames.push(name);
+    const rule = this.skipValidations ? this.defineRule(name, body, {}) : this.RULE(name, body);
+    // Chevrotain's recording phase looks for the rules among the parser's properties.
+    if (this.#isRecorder) Object.assign(this, { [name]: rule });
+    return rule;
+  }
+
+  /** Parses one or more items that are separated by commas. It counts as the calling rule's `AT_LEAST_ONE_SEP`. */
+  commaSeparated<Item>(rule: Rule<Item>): Item[] {
+    const items: Item[] = [];
+    this.AT_LEAST_ONE_SEP({ SEP: Comma, DEF: () => items.push(this.SUBRULE(rule)) });
+    return items;
   }
 
   /** Overrides chevrotain to build each lookahead function on first use instead of all of them at startup. */
@@ -141,7 +206,7 @@ export class GrammarBase extends EmbeddedActionsParser {
     this.#deferredParts.clear();
   }
 
-  protected beginStatement(): void {
+  beginStatement(): void {
     this.#parameterCount = 0;
     if (this.#asOf.size > 0) this.#asOf.clear();
   }
@@ -151,10 +216,10 @@ export class GrammarBase extends EmbeddedActionsParser {
   }
 
   /**
-   * Records the clause whose expression began at offset `start` and has just been parsed. Clauses that are written alike
-   * share an index, so that a subquery repeated in GROUP BY or ORDER BY still matches the one in the select list.
+   * Records the clause whose expression began at offset `start` and has just been parsed. Clauses that are written
+   * alike share an index, so that a subquery repeated in GROUP BY or ORDER BY still matches the one in the select list.
    */
-  protected addAsOf(time: Expr, start: number, position: number): AsOf {
+  addAsOf(time: Expr, start: number, position: number): AsOf {
     const text = this.RECORDING_PHASE ? '' : this.#source.slice(start, this.consumedEnd());
     const first = this.#asOf.get(text);
     const clause = { time, index: first?.index ?? this.#asOf.size, position };
@@ -166,7 +231,7 @@ export class GrammarBase extends EmbeddedActionsParser {
     return this.#parameterCount;
   }
 
-  protected get source(): string {
+  get source(): string {
     return this.#source;
   }
 
@@ -187,7 +252,7 @@ export class GrammarBase extends EmbeddedActionsParser {
     throw this.syntaxErrorAt(actual);
   }
 
-  protected syntaxErrorAt(token: IToken): SqlError {
+  syntaxErrorAt(token: IToken): SqlError {
     if (token.tokenType === Invalid) {
       const { error } = token as SqlToken;
       if (error !== undefined) return error;
@@ -201,17 +266,17 @@ export class GrammarBase extends EmbeddedActionsParser {
   }
 
   /** Returns a syntax error (42601) with a custom message. */
-  protected errorAt(offset: number, message: string, hint?: string): SqlError {
+  errorAt(offset: number, message: string, hint?: string): SqlError {
     return syntaxError(message, errorPosition(this.#source, offset), hint);
   }
 
   /** Throws "`what` is not supported" (0A000) at the offset. Does nothing during the recording phase. */
-  protected refuse(offset: number, what: string, hint?: string): void {
+  refuse(offset: number, what: string, hint?: string): void {
     this.refuseAs(offset, `${what} is not supported`, hint);
   }
 
   /** Throws 0A000 with a custom message. Does nothing during the recording phase. */
-  protected refuseAs(offset: number, message: string, hint?: string): void {
+  refuseAs(offset: number, message: string, hint?: string): void {
     if (this.RECORDING_PHASE) return;
     throw notSupported(message, hint, errorPosition(this.#source, offset));
   }
@@ -219,7 +284,7 @@ export class GrammarBase extends EmbeddedActionsParser {
   // ---------- nesting limits ----------
 
   /** Enters a nested construct and checks the depth limits. Pass the result to `leave`. */
-  protected enter(): number {
+  enter(): number {
     const nesting = ++this.#nesting;
     if (nesting > NESTING_MAX || nesting - this.#nestingBefore > RECURSION_DEPTH_MAX) {
       throw statementTooComplex();
@@ -229,14 +294,14 @@ export class GrammarBase extends EmbeddedActionsParser {
     return outer;
   }
 
-  protected leave(outer: number): void {
+  leave(outer: number): void {
     this.#nesting--;
     this.grow();
     if (outer > this.#height) this.#height = outer;
   }
 
   /** Adds one tree level above everything parsed since the last `enter`, and checks the height limit. */
-  protected grow(): void {
+  grow(): void {
     if (++this.#height > TREE_HEIGHT_MAX) throw statementTooComplex();
   }
 
@@ -245,11 +310,7 @@ export class GrammarBase extends EmbeddedActionsParser {
    * returns `standIn`, which later receives the result of `parse`. Returns undefined if the caller must parse the
    * contents now. With `isOne`, a comma-separated list is never deferred.
    */
-  protected deferIfDeep<T extends object>(
-    parse: () => T,
-    standIn: T,
-    isOne: boolean,
-  ): T | undefined {
+  deferIfDeep<T extends object>(parse: () => T, standIn: T, isOne: boolean): T | undefined {
     const isShallow = this.#nesting - this.#nestingBefore < DEFERRAL_DEPTH;
     if (isShallow || this.RECORDING_PHASE || this.LA(0).tokenType !== LeftParen) return undefined;
     const opening = this.exportLexerState();
@@ -267,12 +328,12 @@ export class GrammarBase extends EmbeddedActionsParser {
     return standIn;
   }
 
-  protected isDeferredPart(node: object): boolean {
+  isDeferredPart(node: object): boolean {
     return this.#deferredParts.isWaiting(node);
   }
 
   /** Parses all deferred parts, then restores the current token position. */
-  protected parseDeferredParts(): void {
+  parseDeferredParts(): void {
     const state = this.exportLexerState();
     for (let part = this.#deferredParts.take(); part; part = this.#deferredParts.take()) {
       this.#parseDeferred(part);
@@ -308,12 +369,12 @@ export class GrammarBase extends EmbeddedActionsParser {
   }
 
   /** Throws if a chain of `length` operators or queries is too long. */
-  protected checkChain(length: number): void {
+  checkChain(length: number): void {
     if (length > CHAIN_MAX) throw statementTooComplex();
   }
 
   /** Returns the `n` of a `$n` token, after checking its range and updating the statement's parameter count. */
-  protected parameterIndex(token: IToken): number {
+  parameterIndex(token: IToken): number {
     if (this.RECORDING_PHASE) return 0;
     const index = Number(valueOf(token));
     if (index < 1 || index > PARAMETER_INDEX_MAX) {
@@ -328,7 +389,7 @@ export class GrammarBase extends EmbeddedActionsParser {
   // -- Long lists -----------------------------------------------------------------------------------------------
 
   /** If a list that was parsed ahead begins at the next token, skips its finished items and returns it. */
-  protected takeLongList(isOfRows: boolean): LongList | undefined {
+  takeLongList(isOfRows: boolean): LongList | undefined {
     const list = this.#lists?.get(this.exportLexerState() + 1);
     if (list?.isOfRows !== isOfRows) return undefined;
     this.importLexerState(list.next - 1);
@@ -361,97 +422,29 @@ export class GrammarBase extends EmbeddedActionsParser {
 
   // -- Looking ahead --------------------------------------------------------------------------------------------
 
-  protected isNext(type: TokenType): boolean {
+  isNext(type: TokenType): boolean {
     return this.LA(1).tokenType === type;
   }
 
-  protected isSecond(type: TokenType): boolean {
+  isSecond(type: TokenType): boolean {
     return this.LA(2).tokenType === type;
   }
 
   /** Returns the offset of the next token, which is the position of a node that starts here. */
-  protected here(): number {
+  here(): number {
     return this.LA(1).startOffset;
   }
 
   /** Returns the offset just after the last consumed token. */
-  protected consumedEnd(): number {
+  consumedEnd(): number {
     return (this.LA(0).endOffset ?? -1) + 1;
   }
 
-  // -- Names ----------------------------------------------------------------------------------------------------
-
-  /** A name of a column, table, cursor, ... */
-  protected readonly identifier: Rule<Identifier> = this.RULE('identifier', (): Identifier => {
-    const token = this.CONSUME(ColumnName);
-    return { name: valueOf(token), position: token.startOffset };
-  });
-
-  protected readonly identifierList: Rule<Identifier[]> = this.RULE(
-    'identifierList',
-    (): Identifier[] => {
-      const names: Identifier[] = [];
-      this.AT_LEAST_ONE_SEP({
-        SEP: Comma,
-        DEF: () => {
-          names.push(this.SUBRULE(this.identifier));
-        },
-      });
-      return names;
-    },
-  );
-
-  /** `(a, b)` */
-  protected readonly parenthesizedNames: Rule<Identifier[]> = this.RULE(
-    'parenthesizedNames',
-    (): Identifier[] => {
-      this.CONSUME(LeftParen);
-      const names = this.SUBRULE(this.identifierList);
-      this.CONSUME(RightParen);
-      return names;
-    },
-  );
-
-  /** `a.b.c` as its parts. */
-  protected readonly dottedName: Rule<string[]> = this.RULE('dottedName', (): string[] => {
-    const parts = [valueOf(this.CONSUME(ColumnName))];
-    this.MANY(() => {
-      this.CONSUME(Dot);
-      parts.push(valueOf(this.CONSUME(ColumnLabel)));
-    });
-    return parts;
-  });
-
-  protected readonly qualifiedName: Rule<QualifiedName> = this.RULE(
-    'qualifiedName',
-    (): QualifiedName => {
-      const position = this.here();
-      return this.toQualifiedName(this.SUBRULE(this.dottedName), position);
-    },
-  );
-
-  protected readonly qualifiedNameList: Rule<QualifiedName[]> = this.RULE(
-    'qualifiedNameList',
-    (): QualifiedName[] => {
-      const names: QualifiedName[] = [];
-      this.AT_LEAST_ONE_SEP({
-        SEP: Comma,
-        DEF: () => {
-          names.push(this.SUBRULE(this.qualifiedName));
-        },
-      });
-      return names;
-    },
-  );
-
-  protected toQualifiedName(parts: readonly string[], position: number): QualifiedName {
-    if (this.RECORDING_PHASE) return { catalog: undefined, schema: undefined, name: '', position };
-    if (parts.length > 3) {
-      const dotted = parts.join('.');
-      throw this.errorAt(position, `improper qualified name (too many dotted names): ${dotted}`);
-    }
-    // The system catalogs show a session's temporary schema as `pg_temp_1`, so accept that name for `pg_temp`.
-    const schema = parts.at(-2) === 'pg_temp_1' ? 'pg_temp' : parts.at(-2);
-    return { catalog: parts.at(-3), schema, name: parts.at(-1) ?? '', position };
+  /**
+   * Returns `list`, or an empty array during the recording phase, when a rule's result is a dummy that cannot be
+   * iterated.
+   */
+  list<Element>(list: readonly Element[]): readonly Element[] {
+    return this.RECORDING_PHASE ? [] : list;
   }
 }

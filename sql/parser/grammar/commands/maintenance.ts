@@ -1,67 +1,79 @@
 /** REFRESH MATERIALIZED VIEW, REINDEX and CLUSTER. */
-import type { Statement } from '../../ast/ast-statement.ts';
 import type { Reindex } from '../../ast/ast-maintenance.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
-import { UtilityGrammar } from './utility.ts';
+import type { Statement } from '../../ast/ast-statement.ts';
 import { K } from '../../lexer/tokens.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { createTableGrammar } from '../schema/create-table.ts';
+import { utilityGrammar } from './utility.ts';
 
-export abstract class MaintenanceGrammar extends UtilityGrammar {
-  protected readonly upkeep: Rule<Statement> = this.RULE('upkeep', (): Statement =>
-    this.OR<Statement>([
-      { ALT: () => this.SUBRULE(this.refresh) },
-      { ALT: () => this.SUBRULE(this.reindex) },
-      { ALT: () => this.SUBRULE(this.cluster) },
-    ]),
-  );
+export function maintenanceGrammar($: Parser): void {
+  const dispatch = $.use(dispatchGrammar);
+  const createTableRules = $.use(createTableGrammar);
+  const nameRules = $.use(nameGrammar);
+  const utilityRules = $.use(utilityGrammar);
 
-  protected readonly refresh: Rule<Statement> = this.RULE('refresh', (): Statement => {
-    const position = this.CONSUME(K.refresh).startOffset;
-    this.CONSUME(K.materialized);
-    this.CONSUME(K.view);
-    const isConcurrent = this.OPTION(() => this.CONSUME(K.concurrently)) !== undefined;
-    const name = this.SUBRULE(this.qualifiedName);
-    return { kind: 'refresh', name, isConcurrent, withData: this.SUBRULE(this.withData), position };
-  });
+  const rules = $.rules({
+    refresh: (): Statement => {
+      const position = $.CONSUME(K.refresh).startOffset;
+      $.CONSUME(K.materialized);
+      $.CONSUME(K.view);
+      const isConcurrent = $.OPTION(() => $.CONSUME(K.concurrently)) !== undefined;
+      const name = $.SUBRULE(nameRules.qualifiedName);
+      return {
+        kind: 'refresh',
+        name,
+        isConcurrent,
+        withData: $.SUBRULE(createTableRules.withData),
+        position,
+      };
+    },
 
-  protected readonly reindex: Rule<Statement> = this.RULE('reindex', (): Statement => {
-    const position = this.CONSUME(K.reindex).startOffset;
-    const options = this.OPTION(() => this.SUBRULE(this.utilityOptions)) ?? [];
-    const word = this.OR([
-      { ALT: () => this.CONSUME(K.index) },
-      { ALT: () => this.CONSUME(K.table) },
-      { ALT: () => this.CONSUME(K.schema) },
-      { ALT: () => this.CONSUME(K.database) },
-      { ALT: () => this.CONSUME(K.system) },
-    ]);
-    const concurrently = this.OPTION1(() => this.CONSUME(K.concurrently)) !== undefined;
-    const name = this.SUBRULE(this.qualifiedName);
-    const target = valueOf(word) as Reindex['target'];
-    return { kind: 'reindex', target, name, options, concurrently, position };
-  });
-
-  /** `CLUSTER t USING i`, or the older `CLUSTER i ON t`. */
-  protected readonly cluster: Rule<Statement> = this.RULE('cluster', (): Statement => {
-    const position = this.CONSUME(K.cluster).startOffset;
-    this.OPTION(() => {
-      this.OR<unknown>([
-        { ALT: () => this.CONSUME(K.verbose) },
-        { ALT: () => this.SUBRULE(this.utilityOptions) },
+    reindex: (): Statement => {
+      const position = $.CONSUME(K.reindex).startOffset;
+      const options = $.OPTION(() => $.SUBRULE(utilityRules.utilityOptions)) ?? [];
+      const word = $.OR([
+        { ALT: () => $.CONSUME(K.index) },
+        { ALT: () => $.CONSUME(K.table) },
+        { ALT: () => $.CONSUME(K.schema) },
+        { ALT: () => $.CONSUME(K.database) },
+        { ALT: () => $.CONSUME(K.system) },
       ]);
-    });
-    let table = this.OPTION1(() => this.SUBRULE(this.qualifiedName));
-    let index = this.OPTION2(() => {
-      this.CONSUME(K.using);
-      return this.SUBRULE(this.identifier).name;
-    });
-    this.OPTION3({
-      GATE: () => table !== undefined && index === undefined,
-      DEF: () => {
-        this.CONSUME(K.on);
-        index = table?.name;
-        table = this.SUBRULE1(this.qualifiedName);
-      },
-    });
-    return { kind: 'cluster', table, index, position };
+      const concurrently = $.OPTION1(() => $.CONSUME(K.concurrently)) !== undefined;
+      const name = $.SUBRULE(nameRules.qualifiedName);
+      const target = valueOf(word) as Reindex['target'];
+      return { kind: 'reindex', target, name, options, concurrently, position };
+    },
+
+    /** `CLUSTER t USING i`, or the older `CLUSTER i ON t`. */
+    cluster: (): Statement => {
+      const position = $.CONSUME(K.cluster).startOffset;
+      $.OPTION(() => {
+        $.OR<unknown>([
+          { ALT: () => $.CONSUME(K.verbose) },
+          { ALT: () => $.SUBRULE(utilityRules.utilityOptions) },
+        ]);
+      });
+      let table = $.OPTION1(() => $.SUBRULE(nameRules.qualifiedName));
+      let index = $.OPTION2(() => {
+        $.CONSUME(K.using);
+        return $.SUBRULE(nameRules.identifier).name;
+      });
+      $.OPTION3({
+        GATE: () => table !== undefined && index === undefined,
+        DEF: () => {
+          $.CONSUME(K.on);
+          index = table?.name;
+          table = $.SUBRULE1(nameRules.qualifiedName);
+        },
+      });
+      return { kind: 'cluster', table, index, position };
+    },
   });
+
+  dispatch.addStatement(rules.refresh);
+  dispatch.addStatement(rules.reindex);
+  dispatch.addStatement(rules.cluster);
 }

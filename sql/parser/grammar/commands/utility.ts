@@ -2,7 +2,7 @@
  * The grammar of prepared statements, cursors, EXPLAIN, maintenance and notifications. It also recognizes some
  * unsupported statements, so that they are rejected by name.
  */
-import type { Identifier, QualifiedName, TypeName } from '../../ast/ast.ts';
+import type { IToken } from 'chevrotain';
 import type { StorageParameter } from '../../ast/ast-schema.ts';
 import type {
   DeclareCursor,
@@ -11,393 +11,403 @@ import type {
   MaintenanceTarget,
   Statement,
 } from '../../ast/ast-statement.ts';
-import { CommentGrammar } from '../schema/comment.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
+import type { Identifier, QualifiedName, TypeName } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { expressionGrammar } from '../expressions/expression.ts';
+import { typeNameGrammar } from '../expressions/type-names.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { changeGrammar } from '../queries/change.ts';
+import { queryGrammar } from '../queries/query.ts';
+import { optionGrammar } from '../schema/options.ts';
+import { unsupportedGrammar } from '../unsupported.ts';
 
 type Movement = Pick<FetchCursor, 'direction' | 'count'>;
 
-export abstract class UtilityGrammar extends CommentGrammar {
-  protected abstract readonly statement: Rule<Statement>;
+export function utilityGrammar($: Parser) {
+  const dispatch = $.use(dispatchGrammar);
+  const changeRules = $.use(changeGrammar);
+  const expressionRules = $.use(expressionGrammar);
+  const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
+  const queryRules = $.use(queryGrammar);
+  const typeNameRules = $.use(typeNameGrammar);
+  const unsupportedRules = $.use(unsupportedGrammar);
 
-  protected readonly prepare: Rule<Statement> = this.RULE('prepare', (): Statement => {
-    const position = this.CONSUME(K.prepare).startOffset;
-    return this.OR<Statement>([
-      {
-        GATE: () => this.isNext(K.transaction) && this.isSecond(T.StringLiteral),
-        ALT: () => {
-          this.CONSUME(K.transaction);
-          this.SUBRULE(this.skipRest);
-          return { kind: 'unsupported', phrase: 'PREPARE TRANSACTION', position };
+  const rules = $.rules({
+    prepare: (): Statement => {
+      const position = $.CONSUME(K.prepare).startOffset;
+      return $.OR<Statement>([
+        {
+          GATE: () => $.isNext(K.transaction) && $.isSecond(T.StringLiteral),
+          ALT: () => {
+            $.CONSUME(K.transaction);
+            $.SUBRULE(unsupportedRules.skipRest);
+            return { kind: 'unsupported', phrase: 'PREPARE TRANSACTION', position };
+          },
         },
-      },
-      {
-        ALT: () => {
-          const { name } = this.SUBRULE(this.identifier);
-          const parameterTypes = this.OPTION(() => this.SUBRULE(this.typeList)) ?? [];
-          this.CONSUME(K.as);
-          const statementStart = this.here();
-          const statement = this.SUBRULE(this.dataStatement);
-          const statementEnd = this.consumedEnd();
-          const slice = { statementStart, statementEnd };
-          return { kind: 'prepare', name, parameterTypes, statement, ...slice, position };
+        {
+          ALT: () => {
+            const { name } = $.SUBRULE(nameRules.identifier);
+            const parameterTypes = $.OPTION(() => $.SUBRULE(rules.typeList)) ?? [];
+            $.CONSUME(K.as);
+            const statementStart = $.here();
+            const statement = $.SUBRULE(queryRules.dataStatement);
+            const statementEnd = $.consumedEnd();
+            const slice = { statementStart, statementEnd };
+            return { kind: 'prepare', name, parameterTypes, statement, ...slice, position };
+          },
         },
-      },
-    ]);
-  });
+      ]);
+    },
 
-  protected readonly typeList: Rule<TypeName[]> = this.RULE('typeList', (): TypeName[] => {
-    const types: TypeName[] = [];
-    this.CONSUME(T.LeftParen);
-    this.AT_LEAST_ONE_SEP({
-      SEP: T.Comma,
-      DEF: () => {
-        types.push(this.SUBRULE(this.typeName));
-      },
-    });
-    this.CONSUME(T.RightParen);
-    return types;
-  });
+    typeList: (): TypeName[] => {
+      $.CONSUME(T.LeftParen);
+      const types = $.commaSeparated(typeNameRules.typeName);
+      $.CONSUME(T.RightParen);
+      return types;
+    },
 
-  protected readonly execute: Rule<Execute> = this.RULE('execute', (): Execute => {
-    const position = this.CONSUME(K.execute).startOffset;
-    const { name } = this.SUBRULE(this.identifier);
-    const args = this.OPTION(() => {
-      this.CONSUME(T.LeftParen);
-      const list = this.SUBRULE(this.expressionList);
-      this.CONSUME(T.RightParen);
-      return list;
-    });
-    return { kind: 'execute', name, args: args ?? [], position };
-  });
+    execute: (): Execute => {
+      const position = $.CONSUME(K.execute).startOffset;
+      const { name } = $.SUBRULE(nameRules.identifier);
+      const args = $.OPTION(() => {
+        $.CONSUME(T.LeftParen);
+        const list = $.SUBRULE(expressionRules.expressionList);
+        $.CONSUME(T.RightParen);
+        return list;
+      });
+      return { kind: 'execute', name, args: args ?? [], position };
+    },
 
-  protected readonly deallocate: Rule<Statement> = this.RULE('deallocate', (): Statement => {
-    const position = this.CONSUME(K.deallocate).startOffset;
-    this.OPTION({
-      GATE: () => this.isSecond(K.all) || T.COLUMN_NAMES.has(this.LA(2).tokenType),
-      DEF: () => this.CONSUME(K.prepare),
-    });
-    return { kind: 'deallocate', name: this.SUBRULE(this.nameOrAll), position };
-  });
+    deallocate: (): Statement => {
+      const position = $.CONSUME(K.deallocate).startOffset;
+      $.OPTION({
+        GATE: () => $.isSecond(K.all) || T.COLUMN_NAMES.has($.LA(2).tokenType),
+        DEF: () => $.CONSUME(K.prepare),
+      });
+      return { kind: 'deallocate', name: $.SUBRULE(rules.nameOrAll), position };
+    },
 
-  protected readonly nameOrAll: Rule<string | undefined> = this.RULE(
-    'nameOrAll',
-    (): string | undefined =>
-      this.OR<string | undefined>([
-        { ALT: () => (this.CONSUME(K.all), undefined) },
-        { ALT: () => this.SUBRULE(this.identifier).name },
+    nameOrAll: (): string | undefined =>
+      $.OR<string | undefined>([
+        { ALT: () => ($.CONSUME(K.all), undefined) },
+        { ALT: () => $.SUBRULE(nameRules.identifier).name },
       ]),
-  );
 
-  // -- Cursors --------------------------------------------------------------------------------------------------
+    // -- Cursors --------------------------------------------------------------------------------------------------
 
-  protected readonly declareCursor: Rule<Statement> = this.RULE('declareCursor', (): Statement => {
-    const position = this.CONSUME(K.declare).startOffset;
-    const { name } = this.SUBRULE(this.identifier);
-    let isBinary = false;
-    let isInsensitive = false;
-    let scroll: DeclareCursor['scroll'];
-    this.MANY(() => {
-      this.OR([
-        {
-          ALT: () => {
-            this.CONSUME(K.binary);
-            isBinary = true;
+    declareCursor: (): Statement => {
+      const position = $.CONSUME(K.declare).startOffset;
+      const { name } = $.SUBRULE(nameRules.identifier);
+      let isBinary = false;
+      let isInsensitive = false;
+      let scroll: DeclareCursor['scroll'];
+      $.MANY(() => {
+        $.OR([
+          {
+            ALT: () => {
+              $.CONSUME(K.binary);
+              isBinary = true;
+            },
           },
-        },
-        { ALT: () => this.CONSUME(K.asensitive) },
-        {
-          ALT: () => {
-            this.CONSUME(K.insensitive);
-            isInsensitive = true;
+          { ALT: () => $.CONSUME(K.asensitive) },
+          {
+            ALT: () => {
+              $.CONSUME(K.insensitive);
+              isInsensitive = true;
+            },
           },
-        },
-        {
-          ALT: () => {
-            this.CONSUME(K.scroll);
-            scroll = scroll === false ? 'both' : true;
+          {
+            ALT: () => {
+              $.CONSUME(K.scroll);
+              scroll = scroll === false ? 'both' : true;
+            },
           },
-        },
-        {
-          ALT: () => {
-            this.CONSUME(K.no);
-            this.CONSUME1(K.scroll);
-            scroll = scroll === true ? 'both' : false;
+          {
+            ALT: () => {
+              $.CONSUME(K.no);
+              $.CONSUME1(K.scroll);
+              scroll = scroll === true ? 'both' : false;
+            },
           },
-        },
+        ]);
+      });
+      $.CONSUME(K.cursor);
+      const withHold = $.OPTION(() => {
+        const isHeld = $.OR1([
+          { ALT: () => ($.CONSUME(K.with), true) },
+          { ALT: () => ($.CONSUME(K.without), false) },
+        ]);
+        $.CONSUME(K.hold);
+        return isHeld;
+      });
+      $.CONSUME(K.for);
+      const query = $.SUBRULE(queryRules.query);
+      const options = { isBinary, isInsensitive, scroll, withHold: withHold === true };
+      return { kind: 'declare cursor', name, ...options, query, position };
+    },
+
+    fetch: (): Statement => {
+      const position = $.here();
+      const isMove = $.OR([
+        { ALT: () => ($.CONSUME(K.fetch), false) },
+        { ALT: () => ($.CONSUME(K.move), true) },
       ]);
-    });
-    this.CONSUME(K.cursor);
-    const withHold = this.OPTION(() => {
-      const isHeld = this.OR1([
-        { ALT: () => (this.CONSUME(K.with), true) },
-        { ALT: () => (this.CONSUME(K.without), false) },
-      ]);
-      this.CONSUME(K.hold);
-      return isHeld;
-    });
-    this.CONSUME(K.for);
-    const query = this.SUBRULE(this.query);
-    const options = { isBinary, isInsensitive, scroll, withHold: withHold === true };
-    return { kind: 'declare cursor', name, ...options, query, position };
-  });
+      // A direction keyword at the end of the statement is the cursor's name.
+      const movement = $.OPTION({
+        GATE: () => !isEndAt($, 2) || !T.COLUMN_NAMES.has($.LA(1).tokenType),
+        DEF: () => $.SUBRULE(rules.movement),
+      });
+      $.OPTION1(() => $.OR1([{ ALT: () => $.CONSUME(K.from) }, { ALT: () => $.CONSUME(K.in) }]));
+      const { name } = $.SUBRULE(nameRules.identifier);
+      const { direction, count } = movement ?? { direction: 'forward', count: 1 };
+      return { kind: 'fetch', isMove, name, direction, count, position };
+    },
 
-  protected readonly fetch: Rule<Statement> = this.RULE('fetch', (): Statement => {
-    const position = this.here();
-    const isMove = this.OR([
-      { ALT: () => (this.CONSUME(K.fetch), false) },
-      { ALT: () => (this.CONSUME(K.move), true) },
-    ]);
-    // A direction keyword at the end of the statement is the cursor's name.
-    const movement = this.OPTION({
-      GATE: () => !this.#isEndAt(2) || !T.COLUMN_NAMES.has(this.LA(1).tokenType),
-      DEF: () => this.SUBRULE(this.movement),
-    });
-    this.OPTION1(() =>
-      this.OR1([{ ALT: () => this.CONSUME(K.from) }, { ALT: () => this.CONSUME(K.in) }]),
-    );
-    const { name } = this.SUBRULE(this.identifier);
-    const { direction, count } = movement ?? { direction: 'forward', count: 1 };
-    return { kind: 'fetch', isMove, name, direction, count, position };
-  });
-
-  #isEndAt(offset: number): boolean {
-    const { tokenType } = this.LA(offset);
-    return tokenType === T.Semicolon || tokenType.name === 'EOF';
-  }
-
-  protected readonly movement: Rule<Movement> = this.RULE('movement', (): Movement =>
-    this.OR<Movement>([
-      { ALT: () => (this.CONSUME(K.next), { direction: 'forward', count: 1 }) },
-      { ALT: () => (this.CONSUME(K.prior), { direction: 'backward', count: 1 }) },
-      { ALT: () => (this.CONSUME(K.first), { direction: 'absolute', count: 1 }) },
-      { ALT: () => (this.CONSUME(K.last), { direction: 'absolute', count: -1 }) },
-      { ALT: () => (this.CONSUME(K.all), { direction: 'forward', count: 'all' }) },
-      { ALT: () => ({ direction: 'forward', count: Number(this.SUBRULE(this.signedNumber)) }) },
-      {
-        ALT: () => {
-          const direction = this.OR1<'absolute' | 'relative'>([
-            { ALT: () => (this.CONSUME(K.absolute), 'absolute') },
-            { ALT: () => (this.CONSUME(K.relative), 'relative') },
-          ]);
-          return { direction, count: Number(this.SUBRULE1(this.signedNumber)) };
+    movement: (): Movement =>
+      $.OR<Movement>([
+        { ALT: () => ($.CONSUME(K.next), { direction: 'forward', count: 1 }) },
+        { ALT: () => ($.CONSUME(K.prior), { direction: 'backward', count: 1 }) },
+        { ALT: () => ($.CONSUME(K.first), { direction: 'absolute', count: 1 }) },
+        { ALT: () => ($.CONSUME(K.last), { direction: 'absolute', count: -1 }) },
+        { ALT: () => ($.CONSUME(K.all), { direction: 'forward', count: 'all' }) },
+        {
+          ALT: () => ({ direction: 'forward', count: Number($.SUBRULE(optionRules.signedNumber)) }),
         },
-      },
-      {
-        ALT: () => {
-          const direction = this.OR2<'forward' | 'backward'>([
-            { ALT: () => (this.CONSUME(K.forward), 'forward') },
-            { ALT: () => (this.CONSUME(K.backward), 'backward') },
-          ]);
-          const count = this.OPTION(() =>
-            this.OR3<number | 'all'>([
-              { ALT: () => (this.CONSUME1(K.all), 'all') },
-              { ALT: () => Number(this.SUBRULE2(this.signedNumber)) },
-            ]),
-          );
-          return { direction, count: count ?? 1 };
+        {
+          ALT: () => {
+            const direction = $.OR1<'absolute' | 'relative'>([
+              { ALT: () => ($.CONSUME(K.absolute), 'absolute') },
+              { ALT: () => ($.CONSUME(K.relative), 'relative') },
+            ]);
+            return { direction, count: Number($.SUBRULE1(optionRules.signedNumber)) };
+          },
         },
-      },
-    ]),
-  );
-
-  protected readonly closeCursor: Rule<Statement> = this.RULE('closeCursor', (): Statement => {
-    const position = this.CONSUME(K.close).startOffset;
-    return { kind: 'close', name: this.SUBRULE(this.nameOrAll), position };
-  });
-
-  // -- EXPLAIN and maintenance ----------------------------------------------------------------------------------
-
-  protected readonly explain: Rule<Statement> = this.RULE('explain', (): Statement => {
-    const position = this.CONSUME(K.explain).startOffset;
-    const options: StorageParameter[] = [];
-    this.OR([
-      {
-        GATE: () => this.isNext(T.LeftParen) && !this.#isQueryAt(2),
-        ALT: () => options.push(...this.list(this.SUBRULE(this.utilityOptions))),
-      },
-      {
-        ALT: () => {
-          this.OPTION(() => options.push(option(this.SUBRULE(this.analyzeWord))));
-          this.OPTION1(() => options.push(option(this.CONSUME(K.verbose))));
+        {
+          ALT: () => {
+            const direction = $.OR2<'forward' | 'backward'>([
+              { ALT: () => ($.CONSUME(K.forward), 'forward') },
+              { ALT: () => ($.CONSUME(K.backward), 'backward') },
+            ]);
+            const count = $.OPTION(() =>
+              $.OR3<number | 'all'>([
+                { ALT: () => ($.CONSUME1(K.all), 'all') },
+                { ALT: () => Number($.SUBRULE2(optionRules.signedNumber)) },
+              ]),
+            );
+            return { direction, count: count ?? 1 };
+          },
         },
-      },
-    ]);
-    const statement = this.SUBRULE(this.statement);
-    return { kind: 'explain', options, statement, position };
-  });
+      ]),
 
-  #isQueryAt(offset: number): boolean {
-    let i = offset;
-    while (this.LA(i).tokenType === T.LeftParen) i++;
-    const type = this.LA(i).tokenType;
-    return type === K.select || type === K.values || type === K.with || type === K.table;
-  }
+    closeCursor: (): Statement => {
+      const position = $.CONSUME(K.close).startOffset;
+      return { kind: 'close', name: $.SUBRULE(rules.nameOrAll), position };
+    },
 
-  protected readonly analyzeWord: Rule<ReturnType<typeof this.LA>> = this.RULE(
-    'analyzeWord',
-    (): ReturnType<typeof this.LA> =>
-      this.OR([{ ALT: () => this.CONSUME(K.analyze) }, { ALT: () => this.CONSUME(K.analyse) }]),
-  );
+    // -- EXPLAIN and maintenance ----------------------------------------------------------------------------------
 
-  /** `(analyze, format json, parallel 2)` */
-  protected readonly utilityOptions: Rule<StorageParameter[]> = this.RULE(
-    'utilityOptions',
-    (): StorageParameter[] => {
+    explain: (): Statement => {
+      const position = $.CONSUME(K.explain).startOffset;
       const options: StorageParameter[] = [];
-      this.CONSUME(T.LeftParen);
-      this.AT_LEAST_ONE_SEP({
+      $.OR([
+        {
+          GATE: () => $.isNext(T.LeftParen) && !isQueryAt($, 2),
+          ALT: () => options.push(...$.list($.SUBRULE(rules.utilityOptions))),
+        },
+        {
+          ALT: () => {
+            $.OPTION(() => options.push(option($.SUBRULE(rules.analyzeWord))));
+            $.OPTION1(() => options.push(option($.CONSUME(K.verbose))));
+          },
+        },
+      ]);
+      const statement = $.SUBRULE(dispatch.statement);
+      return { kind: 'explain', options, statement, position };
+    },
+
+    analyzeWord: (): IToken =>
+      $.OR([{ ALT: () => $.CONSUME(K.analyze) }, { ALT: () => $.CONSUME(K.analyse) }]),
+
+    /** `(analyze, format json, parallel 2)` */
+    utilityOptions: (): StorageParameter[] => {
+      const options: StorageParameter[] = [];
+      $.CONSUME(T.LeftParen);
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const token = this.OR([
-            { ALT: () => this.CONSUME(T.NonReservedWord) },
-            { ALT: () => this.SUBRULE(this.analyzeWord) },
+          const token = $.OR([
+            { ALT: () => $.CONSUME(T.NonReservedWord) },
+            { ALT: () => $.SUBRULE(rules.analyzeWord) },
           ]);
-          const value = this.OPTION(() => this.SUBRULE(this.plainValue));
+          const value = $.OPTION(() => $.SUBRULE(optionRules.plainValue));
           options.push({ ...option(token), value });
         },
       });
-      this.CONSUME(T.RightParen);
+      $.CONSUME(T.RightParen);
       return options;
     },
-  );
 
-  protected readonly vacuum: Rule<Statement> = this.RULE('vacuum', (): Statement => {
-    const position = this.CONSUME(K.vacuum).startOffset;
-    const options: StorageParameter[] = [];
-    this.OR([
-      {
-        GATE: () => this.isNext(T.LeftParen),
-        ALT: () => options.push(...this.list(this.SUBRULE(this.utilityOptions))),
-      },
-      {
-        ALT: () => {
-          this.OPTION(() => options.push(option(this.CONSUME(K.full))));
-          this.OPTION1(() => options.push(option(this.CONSUME(K.freeze))));
-          this.OPTION2(() => options.push(option(this.CONSUME(K.verbose))));
-          this.OPTION3(() => options.push(option(this.SUBRULE(this.analyzeWord))));
+    vacuum: (): Statement => {
+      const position = $.CONSUME(K.vacuum).startOffset;
+      const options: StorageParameter[] = [];
+      $.OR([
+        {
+          GATE: () => $.isNext(T.LeftParen),
+          ALT: () => options.push(...$.list($.SUBRULE(rules.utilityOptions))),
         },
-      },
-    ]);
-    const tables = this.OPTION4(() => this.SUBRULE(this.maintenanceTargets));
-    return { kind: 'vacuum', options, tables: tables ?? [], position };
-  });
-
-  protected readonly analyze: Rule<Statement> = this.RULE('analyze', (): Statement => {
-    const position = this.SUBRULE(this.analyzeWord).startOffset;
-    const options: StorageParameter[] = [];
-    this.OPTION(() => {
-      this.OR([
-        { ALT: () => options.push(...this.list(this.SUBRULE(this.utilityOptions))) },
-        { ALT: () => options.push(option(this.CONSUME(K.verbose))) },
+        {
+          ALT: () => {
+            $.OPTION(() => options.push(option($.CONSUME(K.full))));
+            $.OPTION1(() => options.push(option($.CONSUME(K.freeze))));
+            $.OPTION2(() => options.push(option($.CONSUME(K.verbose))));
+            $.OPTION3(() => options.push(option($.SUBRULE(rules.analyzeWord))));
+          },
+        },
       ]);
-    });
-    const tables = this.OPTION1(() => this.SUBRULE(this.maintenanceTargets));
-    return { kind: 'analyze', options, tables: tables ?? [], position };
-  });
+      const tables = $.OPTION4(() => $.SUBRULE(rules.maintenanceTargets));
+      return { kind: 'vacuum', options, tables: tables ?? [], position };
+    },
 
-  protected readonly maintenanceTargets: Rule<MaintenanceTarget[]> = this.RULE(
-    'maintenanceTargets',
-    (): MaintenanceTarget[] => {
+    analyze: (): Statement => {
+      const position = $.SUBRULE(rules.analyzeWord).startOffset;
+      const options: StorageParameter[] = [];
+      $.OPTION(() => {
+        $.OR([
+          { ALT: () => options.push(...$.list($.SUBRULE(rules.utilityOptions))) },
+          { ALT: () => options.push(option($.CONSUME(K.verbose))) },
+        ]);
+      });
+      const tables = $.OPTION1(() => $.SUBRULE(rules.maintenanceTargets));
+      return { kind: 'analyze', options, tables: tables ?? [], position };
+    },
+
+    maintenanceTargets: (): MaintenanceTarget[] => {
       const targets: MaintenanceTarget[] = [];
-      this.AT_LEAST_ONE_SEP({
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const table: QualifiedName = this.SUBRULE(this.qualifiedName);
+          const table: QualifiedName = $.SUBRULE(nameRules.qualifiedName);
           const columns: readonly Identifier[] =
-            this.OPTION(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
+            $.OPTION(() => $.SUBRULE(nameRules.parenthesizedNames)) ?? [];
           targets.push({ table, columns });
         },
       });
       return targets;
     },
-  );
 
-  protected readonly lockTable: Rule<Statement> = this.RULE('lockTable', (): Statement => {
-    const position = this.CONSUME(K.lock).startOffset;
-    this.OPTION(() => this.CONSUME(K.table));
-    const tables = this.SUBRULE(this.maintainedTables);
-    const mode = this.OPTION1(() => {
-      this.CONSUME(K.in);
-      const words = this.SUBRULE(this.lockMode);
-      this.CONSUME(K.mode);
-      return words;
-    });
-    const nowait = this.OPTION2(() => this.CONSUME(K.nowait)) !== undefined;
-    return { kind: 'lock table', tables, mode: mode ?? 'access exclusive', nowait, position };
-  });
+    lockTable: (): Statement => {
+      const position = $.CONSUME(K.lock).startOffset;
+      $.OPTION(() => $.CONSUME(K.table));
+      const tables = $.SUBRULE(changeRules.maintainedTables);
+      const mode = $.OPTION1(() => {
+        $.CONSUME(K.in);
+        const words = $.SUBRULE(rules.lockMode);
+        $.CONSUME(K.mode);
+        return words;
+      });
+      const nowait = $.OPTION2(() => $.CONSUME(K.nowait)) !== undefined;
+      return { kind: 'lock table', tables, mode: mode ?? 'access exclusive', nowait, position };
+    },
 
-  protected readonly lockMode: Rule<string> = this.RULE('lockMode', (): string => {
-    const words: string[] = [];
-    this.AT_LEAST_ONE(() => {
-      const token = this.OR([
-        { ALT: () => this.CONSUME(K.access) },
-        { ALT: () => this.CONSUME(K.exclusive) },
-        { ALT: () => this.CONSUME(K.row) },
-        { ALT: () => this.CONSUME(K.share) },
-        { ALT: () => this.CONSUME(K.update) },
+    lockMode: (): string => {
+      const words: string[] = [];
+      $.AT_LEAST_ONE(() => {
+        const token = $.OR([
+          { ALT: () => $.CONSUME(K.access) },
+          { ALT: () => $.CONSUME(K.exclusive) },
+          { ALT: () => $.CONSUME(K.row) },
+          { ALT: () => $.CONSUME(K.share) },
+          { ALT: () => $.CONSUME(K.update) },
+        ]);
+        words.push(valueOf(token));
+      });
+      return words.join(' ');
+    },
+
+    // -- Notifications and the rest ------------------------------------------------------------------------------
+
+    notifications: (): Statement => {
+      const position = $.here();
+      return $.OR<Statement>([
+        {
+          ALT: () => {
+            $.CONSUME(K.listen);
+            return { kind: 'listen', channel: $.SUBRULE(nameRules.identifier).name, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.notify);
+            const channel = $.SUBRULE1(nameRules.identifier).name;
+            const payload = $.OPTION(() => {
+              $.CONSUME(T.Comma);
+              return valueOf($.CONSUME(T.StringLiteral));
+            });
+            return { kind: 'notify', channel, payload, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.unlisten);
+            const channel = $.OR1<string | undefined>([
+              { ALT: () => ($.CONSUME(T.Star), undefined) },
+              { ALT: () => $.SUBRULE2(nameRules.identifier).name },
+            ]);
+            return { kind: 'unlisten', channel, position };
+          },
+        },
       ]);
-      words.push(valueOf(token));
-    });
-    return words.join(' ');
-  });
+    },
 
-  // -- Notifications and the rest ------------------------------------------------------------------------------
+    checkpoint: (): Statement => ({
+      kind: 'checkpoint',
+      position: $.CONSUME(K.checkpoint).startOffset,
+    }),
 
-  protected readonly notifications: Rule<Statement> = this.RULE('notifications', (): Statement => {
-    const position = this.here();
-    return this.OR<Statement>([
-      {
-        ALT: () => {
-          this.CONSUME(K.listen);
-          return { kind: 'listen', channel: this.SUBRULE(this.identifier).name, position };
-        },
-      },
-      {
-        ALT: () => {
-          this.CONSUME(K.notify);
-          const channel = this.SUBRULE1(this.identifier).name;
-          const payload = this.OPTION(() => {
-            this.CONSUME(T.Comma);
-            return valueOf(this.CONSUME(T.StringLiteral));
-          });
-          return { kind: 'notify', channel, payload, position };
-        },
-      },
-      {
-        ALT: () => {
-          this.CONSUME(K.unlisten);
-          const channel = this.OR1<string | undefined>([
-            { ALT: () => (this.CONSUME(T.Star), undefined) },
-            { ALT: () => this.SUBRULE2(this.identifier).name },
-          ]);
-          return { kind: 'unlisten', channel, position };
-        },
-      },
-    ]);
-  });
-
-  protected readonly checkpoint: Rule<Statement> = this.RULE('checkpoint', (): Statement => ({
-    kind: 'checkpoint',
-    position: this.CONSUME(K.checkpoint).startOffset,
-  }));
-
-  /** Recognizes an unsupported statement by its first keyword and skips the rest. */
-  protected readonly refusedStatement: Rule<Statement> = this.RULE(
-    'refusedStatement',
-    (): Statement => {
-      const token = this.OR([
-        { ALT: () => this.CONSUME(K.import) },
-        { ALT: () => this.CONSUME(K.load) },
-        { ALT: () => this.CONSUME(K.security) },
+    /** Recognizes an unsupported statement by its first keyword and skips the rest. */
+    refusedStatement: (): Statement => {
+      const token = $.OR([
+        { ALT: () => $.CONSUME(K.import) },
+        { ALT: () => $.CONSUME(K.load) },
+        { ALT: () => $.CONSUME(K.security) },
       ]);
-      this.SUBRULE(this.skipRest);
+      $.SUBRULE(unsupportedRules.skipRest);
       const phrase = PHRASES.get(valueOf(token)) ?? valueOf(token).toUpperCase();
       return { kind: 'unsupported', phrase, position: token.startOffset };
     },
-  );
+  });
+
+  dispatch.addStatement(rules.prepare);
+  dispatch.addStatement(rules.execute);
+  dispatch.addStatement(rules.deallocate);
+  dispatch.addStatement(rules.declareCursor);
+  dispatch.addStatement(rules.fetch);
+  dispatch.addStatement(rules.closeCursor);
+  dispatch.addStatement(rules.explain);
+  dispatch.addStatement(rules.vacuum);
+  dispatch.addStatement(rules.analyze);
+  dispatch.addStatement(rules.lockTable);
+  dispatch.addStatement(rules.notifications);
+  dispatch.addStatement(rules.checkpoint);
+  dispatch.addStatement(rules.refusedStatement);
+  return rules;
+}
+
+function isEndAt($: Parser, offset: number): boolean {
+  const { tokenType } = $.LA(offset);
+  return tokenType === T.Semicolon || tokenType.name === 'EOF';
+}
+
+function isQueryAt($: Parser, offset: number): boolean {
+  let i = offset;
+  while ($.LA(i).tokenType === T.LeftParen) i++;
+  const type = $.LA(i).tokenType;
+  return type === K.select || type === K.values || type === K.with || type === K.table;
 }
 
 const PHRASES: ReadonlyMap<string, string> = new Map([
@@ -405,8 +415,8 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ['security', 'SECURITY LABEL'],
 ]);
 
-function option(token: { readonly startOffset: number }): StorageParameter {
-  const name = valueOf(token as ReturnType<UtilityGrammar['LA']>);
+function option(token: IToken): StorageParameter {
+  const name = valueOf(token);
   return {
     name: name === 'analyse' ? 'analyze' : name,
     value: undefined,

@@ -4,12 +4,15 @@
  */
 import type { IToken } from 'chevrotain';
 import type { Expr, FunctionCall, SortItem } from '../../ast/ast.ts';
-import { builtInCall, normalFormOf, POWER } from './expression.ts';
-import { XmlGrammar } from './xml.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { forwardGrammar } from '../forward.ts';
+import { toQualifiedName } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { POWER, builtInCall, expressionGrammar, normalFormOf } from './expression.ts';
+import { windowGrammar } from './window.ts';
+import { xmlGrammar } from './xml.ts';
 
 type Arguments = Pick<
   FunctionCall,
@@ -25,31 +28,35 @@ const NO_ARGUMENTS: Arguments = {
   orderBy: [],
 };
 
-export abstract class CallGrammar extends XmlGrammar {
-  /**
-   * Parses a call from its opening parenthesis through its OVER clause. With `isTable`, the call is in FROM and ends
-   * after its arguments.
-   */
-  protected readonly callTail: Rule<
-    FunctionCall,
-    [parts: readonly string[], position: number, isTable?: boolean]
-  > = this.RULE(
-    'callTail',
-    (parts: readonly string[], position: number, isTable = false): FunctionCall => {
-      this.CONSUME(T.LeftParen);
-      const args = this.OPTION(() => this.SUBRULE(this.callArguments)) ?? NO_ARGUMENTS;
-      this.CONSUME(T.RightParen);
+export function callGrammar($: Parser) {
+  const expressionRules = $.use(expressionGrammar);
+  const forwardRules = $.use(forwardGrammar);
+  const windowRules = $.use(windowGrammar);
+  const xmlRules = $.use(xmlGrammar);
+
+  const rules = $.rules({
+    /**
+     * Parses a call from its opening parenthesis through its OVER clause. With `isTable`, the call is in FROM and ends
+     * after its arguments.
+     */
+    callTail: (parts: readonly string[], position: number, isTable = false): FunctionCall => {
+      $.CONSUME(T.LeftParen);
+      const args = $.OPTION(() => $.SUBRULE(rules.callArguments)) ?? NO_ARGUMENTS;
+      $.CONSUME(T.RightParen);
       const withinGroup =
-        this.OPTION1({
+        $.OPTION1({
           GATE: () => !isTable,
-          DEF: () => this.SUBRULE(this.withinGroup, { ARGS: [args] }),
+          DEF: () => $.SUBRULE(rules.withinGroup, { ARGS: [args] }),
         }) ?? [];
-      const filter = this.OPTION2({
-        GATE: () => !isTable && this.isSecond(T.LeftParen),
-        DEF: () => this.SUBRULE(this.filterClause),
+      const filter = $.OPTION2({
+        GATE: () => !isTable && $.isSecond(T.LeftParen),
+        DEF: () => $.SUBRULE(rules.filterClause),
       });
-      const over = this.OPTION3({ GATE: () => !isTable, DEF: () => this.SUBRULE(this.overClause) });
-      const { schema, name } = this.toQualifiedName(parts, position);
+      const over = $.OPTION3({
+        GATE: () => !isTable,
+        DEF: () => $.SUBRULE(windowRules.overClause),
+      });
+      const { schema, name } = toQualifiedName($, parts, position);
       return {
         kind: 'function call',
         schema,
@@ -66,332 +73,320 @@ export abstract class CallGrammar extends XmlGrammar {
         position,
       };
     },
-  );
 
-  protected readonly callArguments: Rule<Arguments> = this.RULE('callArguments', (): Arguments =>
-    this.OR<Arguments>([
-      {
-        ALT: () => {
-          this.CONSUME(T.Star);
-          return { ...NO_ARGUMENTS, isStar: true };
+    callArguments: (): Arguments =>
+      $.OR<Arguments>([
+        {
+          ALT: () => {
+            $.CONSUME(T.Star);
+            return { ...NO_ARGUMENTS, isStar: true };
+          },
         },
-      },
-      {
-        ALT: () => {
-          let isDistinct = false;
-          this.OPTION(() => {
-            isDistinct = this.OR1([
-              { ALT: () => (this.CONSUME(K.distinct), true) },
-              { ALT: () => (this.CONSUME(K.all), false) },
-            ]);
-          });
-          const list = this.SUBRULE(this.argumentList);
-          const orderBy = this.OPTION1(() => this.SUBRULE(this.orderBy)) ?? [];
-          return { ...list, isStar: false, isDistinct, orderBy };
+        {
+          ALT: () => {
+            let isDistinct = false;
+            $.OPTION(() => {
+              isDistinct = $.OR1([
+                { ALT: () => ($.CONSUME(K.distinct), true) },
+                { ALT: () => ($.CONSUME(K.all), false) },
+              ]);
+            });
+            const list = $.SUBRULE(rules.argumentList);
+            const orderBy = $.OPTION1(() => $.SUBRULE(windowRules.orderBy)) ?? [];
+            return { ...list, isStar: false, isDistinct, orderBy };
+          },
         },
-      },
-    ]),
-  );
+      ]),
 
-  protected readonly argumentList: Rule<Pick<FunctionCall, 'args' | 'argNames' | 'isVariadic'>> =
-    this.RULE('argumentList', () => {
+    argumentList: (): Pick<FunctionCall, 'args' | 'argNames' | 'isVariadic'> => {
       const args: Expr[] = [];
       const names: (string | undefined)[] = [];
       let isVariadic = false;
-      this.AT_LEAST_ONE_SEP({
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
           // A VARIADIC argument must be the last one, so report the comma after it.
-          if (isVariadic && !this.RECORDING_PHASE) throw this.syntaxErrorAt(this.LA(0));
-          this.OPTION(() => {
-            this.CONSUME(K.variadic);
+          if (isVariadic && !$.RECORDING_PHASE) throw $.syntaxErrorAt($.LA(0));
+          $.OPTION(() => {
+            $.CONSUME(K.variadic);
             isVariadic = true;
           });
-          const name = this.OPTION1({
-            GATE: () => this.isSecond(T.ColonEquals) || this.isSecond(T.EqualsGreater),
-            DEF: () => this.SUBRULE(this.argumentName),
+          const name = $.OPTION1({
+            GATE: () => $.isSecond(T.ColonEquals) || $.isSecond(T.EqualsGreater),
+            DEF: () => $.SUBRULE(rules.argumentName),
           });
           names.push(name);
-          args.push(this.SUBRULE(this.expr));
+          args.push($.SUBRULE(expressionRules.expr));
         },
       });
       const isNamed = names.some((name) => name !== undefined);
       return { args, argNames: isNamed ? names : [], isVariadic };
-    });
+    },
 
-  protected readonly argumentName: Rule<string> = this.RULE('argumentName', (): string => {
-    const name = valueOf(this.CONSUME(T.TypeFunctionName));
-    this.OR([
-      { ALT: () => this.CONSUME(T.ColonEquals) },
-      { ALT: () => this.CONSUME(T.EqualsGreater) },
-    ]);
-    return name;
-  });
+    argumentName: (): string => {
+      const name = valueOf($.CONSUME(T.TypeFunctionName));
+      $.OR([{ ALT: () => $.CONSUME(T.ColonEquals) }, { ALT: () => $.CONSUME(T.EqualsGreater) }]);
+      return name;
+    },
 
-  protected readonly withinGroup: Rule<SortItem[], [args: Arguments]> = this.RULE(
-    'withinGroup',
-    (args: Arguments): SortItem[] => {
-      const position = this.CONSUME(K.within).startOffset;
-      this.CONSUME(K.group);
-      this.CONSUME(T.LeftParen);
-      const items = this.SUBRULE(this.orderBy);
-      this.CONSUME(T.RightParen);
-      if (this.RECORDING_PHASE) return items;
+    withinGroup: (args: Arguments): SortItem[] => {
+      const position = $.CONSUME(K.within).startOffset;
+      $.CONSUME(K.group);
+      $.CONSUME(T.LeftParen);
+      const items = $.SUBRULE(windowRules.orderBy);
+      $.CONSUME(T.RightParen);
+      if ($.RECORDING_PHASE) return items;
       const others = {
         'multiple ORDER BY clauses': args.orderBy.length > 0,
         DISTINCT: args.isDistinct,
         VARIADIC: args.isVariadic,
       };
       for (const [other, isThere] of Object.entries(others)) {
-        if (isThere) throw this.errorAt(position, `cannot use ${other} with WITHIN GROUP`);
+        if (isThere) throw $.errorAt(position, `cannot use ${other} with WITHIN GROUP`);
       }
       return items;
     },
-  );
 
-  protected readonly filterClause: Rule<Expr> = this.RULE('filterClause', (): Expr => {
-    this.CONSUME(K.filter);
-    this.CONSUME(T.LeftParen);
-    this.CONSUME(K.where);
-    const filter = this.SUBRULE(this.expr);
-    this.CONSUME(T.RightParen);
-    return filter;
-  });
+    filterClause: (): Expr => {
+      $.CONSUME(K.filter);
+      $.CONSUME(T.LeftParen);
+      $.CONSUME(K.where);
+      const filter = $.SUBRULE(expressionRules.expr);
+      $.CONSUME(T.RightParen);
+      return filter;
+    },
 
-  /**
-   * Parses a call with special syntax, such as COALESCE, EXTRACT or TRIM. The keyword must be followed by a
-   * parenthesis.
-   */
-  protected readonly specialCall: Rule<Expr> = this.RULE('specialCall', (): Expr =>
-    this.OR<Expr>([
-      { ALT: () => this.SUBRULE(this.listCall) },
-      { ALT: () => this.SUBRULE(this.nullIfCall) },
-      { ALT: () => this.SUBRULE(this.existsCall) },
-      { ALT: () => this.SUBRULE(this.rowCall) },
-      { ALT: () => this.SUBRULE(this.extractCall) },
-      { ALT: () => this.SUBRULE(this.positionCall) },
-      { ALT: () => this.SUBRULE(this.substringCall) },
-      { ALT: () => this.SUBRULE(this.overlayCall) },
-      { ALT: () => this.SUBRULE(this.trimCall) },
-      { ALT: () => this.SUBRULE(this.normalizeCall) },
-      { ALT: () => this.SUBRULE(this.groupingCall) },
-      { ALT: () => this.SUBRULE(this.xmlCall) },
-      { ALT: () => this.SUBRULE(this.refusedCall) },
-    ]),
-  );
+    /**
+     * Parses a call with special syntax, such as COALESCE, EXTRACT or TRIM. The keyword must be followed by a
+     * parenthesis.
+     */
+    specialCall: (): Expr =>
+      $.OR<Expr>([
+        { ALT: () => $.SUBRULE(rules.listCall) },
+        { ALT: () => $.SUBRULE(rules.nullIfCall) },
+        { ALT: () => $.SUBRULE(rules.existsCall) },
+        { ALT: () => $.SUBRULE(rules.rowCall) },
+        { ALT: () => $.SUBRULE(rules.extractCall) },
+        { ALT: () => $.SUBRULE(rules.positionCall) },
+        { ALT: () => $.SUBRULE(rules.substringCall) },
+        { ALT: () => $.SUBRULE(rules.overlayCall) },
+        { ALT: () => $.SUBRULE(rules.trimCall) },
+        { ALT: () => $.SUBRULE(rules.normalizeCall) },
+        { ALT: () => $.SUBRULE(rules.groupingCall) },
+        { ALT: () => $.SUBRULE(xmlRules.xmlCall) },
+        { ALT: () => $.SUBRULE(rules.refusedCall) },
+      ]),
 
-  protected readonly listCall: Rule<Expr> = this.RULE('listCall', (): Expr => {
-    const position = this.here();
-    const kind = this.OR<'coalesce' | 'greatest' | 'least'>([
-      { ALT: () => (this.CONSUME(K.coalesce), 'coalesce') },
-      { ALT: () => (this.CONSUME(K.greatest), 'greatest') },
-      { ALT: () => (this.CONSUME(K.least), 'least') },
-    ]);
-    this.CONSUME(T.LeftParen);
-    const operands = this.SUBRULE(this.expressionList);
-    this.CONSUME(T.RightParen);
-    return { kind, operands, position };
-  });
+    listCall: (): Expr => {
+      const position = $.here();
+      const kind = $.OR<'coalesce' | 'greatest' | 'least'>([
+        { ALT: () => ($.CONSUME(K.coalesce), 'coalesce') },
+        { ALT: () => ($.CONSUME(K.greatest), 'greatest') },
+        { ALT: () => ($.CONSUME(K.least), 'least') },
+      ]);
+      $.CONSUME(T.LeftParen);
+      const operands = $.SUBRULE(expressionRules.expressionList);
+      $.CONSUME(T.RightParen);
+      return { kind, operands, position };
+    },
 
-  protected readonly nullIfCall: Rule<Expr> = this.RULE('nullIfCall', (): Expr => {
-    const position = this.CONSUME(K.nullif).startOffset;
-    this.CONSUME(T.LeftParen);
-    const left = this.SUBRULE(this.expr);
-    this.CONSUME(T.Comma);
-    const right = this.SUBRULE1(this.expr);
-    this.CONSUME(T.RightParen);
-    return { kind: 'nullif', left, right, position };
-  });
+    nullIfCall: (): Expr => {
+      const position = $.CONSUME(K.nullif).startOffset;
+      $.CONSUME(T.LeftParen);
+      const left = $.SUBRULE(expressionRules.expr);
+      $.CONSUME(T.Comma);
+      const right = $.SUBRULE1(expressionRules.expr);
+      $.CONSUME(T.RightParen);
+      return { kind: 'nullif', left, right, position };
+    },
 
-  protected readonly existsCall: Rule<Expr> = this.RULE('existsCall', (): Expr => {
-    const position = this.CONSUME(K.exists).startOffset;
-    this.CONSUME(T.LeftParen);
-    const query = this.SUBRULE(this.query);
-    this.CONSUME(T.RightParen);
-    return { kind: 'exists', query, position };
-  });
+    existsCall: (): Expr => {
+      const position = $.CONSUME(K.exists).startOffset;
+      $.CONSUME(T.LeftParen);
+      const query = $.SUBRULE(forwardRules.query);
+      $.CONSUME(T.RightParen);
+      return { kind: 'exists', query, position };
+    },
 
-  protected readonly rowCall: Rule<Expr> = this.RULE('rowCall', (): Expr => {
-    const position = this.CONSUME(K.row).startOffset;
-    this.CONSUME(T.LeftParen);
-    const fields = this.OPTION(() => this.SUBRULE(this.expressionList)) ?? [];
-    this.CONSUME(T.RightParen);
-    return { kind: 'row', fields, position };
-  });
+    rowCall: (): Expr => {
+      const position = $.CONSUME(K.row).startOffset;
+      $.CONSUME(T.LeftParen);
+      const fields = $.OPTION(() => $.SUBRULE(expressionRules.expressionList)) ?? [];
+      $.CONSUME(T.RightParen);
+      return { kind: 'row', fields, position };
+    },
 
-  protected readonly extractCall: Rule<Expr> = this.RULE('extractCall', (): Expr => {
-    const position = this.CONSUME(K.extract).startOffset;
-    this.CONSUME(T.LeftParen);
-    const field = this.OR([
-      { ALT: () => this.CONSUME(T.Identifier) },
-      { ALT: () => this.CONSUME(T.StringLiteral) },
-      { ALT: () => this.CONSUME(K.year) },
-      { ALT: () => this.CONSUME(K.month) },
-      { ALT: () => this.CONSUME(K.day) },
-      { ALT: () => this.CONSUME(K.hour) },
-      { ALT: () => this.CONSUME(K.minute) },
-      { ALT: () => this.CONSUME(K.second) },
-    ]);
-    this.CONSUME(K.from);
-    const source = this.SUBRULE(this.expr);
-    this.CONSUME(T.RightParen);
-    const name: Expr = { kind: 'string', value: valueOf(field), position: field.startOffset };
-    return builtInCall('extract', [name, source], position);
-  });
+    extractCall: (): Expr => {
+      const position = $.CONSUME(K.extract).startOffset;
+      $.CONSUME(T.LeftParen);
+      const field = $.OR([
+        { ALT: () => $.CONSUME(T.Identifier) },
+        { ALT: () => $.CONSUME(T.StringLiteral) },
+        { ALT: () => $.CONSUME(K.year) },
+        { ALT: () => $.CONSUME(K.month) },
+        { ALT: () => $.CONSUME(K.day) },
+        { ALT: () => $.CONSUME(K.hour) },
+        { ALT: () => $.CONSUME(K.minute) },
+        { ALT: () => $.CONSUME(K.second) },
+      ]);
+      $.CONSUME(K.from);
+      const source = $.SUBRULE(expressionRules.expr);
+      $.CONSUME(T.RightParen);
+      const name: Expr = { kind: 'string', value: valueOf(field), position: field.startOffset };
+      return builtInCall('extract', [name, source], position);
+    },
 
-  /** `POSITION(a IN b)` becomes `position(b, a)`. */
-  protected readonly positionCall: Rule<Expr> = this.RULE('positionCall', (): Expr => {
-    const position = this.CONSUME(K.position).startOffset;
-    this.CONSUME(T.LeftParen);
-    const part = this.SUBRULE(this.expression, { ARGS: [POWER.is, true] });
-    this.CONSUME(K.in);
-    const whole = this.SUBRULE1(this.expression, { ARGS: [POWER.is, true] });
-    this.CONSUME(T.RightParen);
-    return builtInCall('position', [whole, part], position);
-  });
+    /** `POSITION(a IN b)` becomes `position(b, a)`. */
+    positionCall: (): Expr => {
+      const position = $.CONSUME(K.position).startOffset;
+      $.CONSUME(T.LeftParen);
+      const part = $.SUBRULE(expressionRules.expression, { ARGS: [POWER.is, true] });
+      $.CONSUME(K.in);
+      const whole = $.SUBRULE1(expressionRules.expression, { ARGS: [POWER.is, true] });
+      $.CONSUME(T.RightParen);
+      return builtInCall('position', [whole, part], position);
+    },
 
-  protected readonly substringCall: Rule<Expr> = this.RULE('substringCall', (): Expr => {
-    const token = this.CONSUME(K.substring);
-    this.CONSUME(T.LeftParen);
-    const args = [this.SUBRULE(this.expr)];
-    let from: Expr | undefined;
-    let length: Expr | undefined;
-    this.OPTION(() => {
-      this.OR([
-        {
-          ALT: () => {
-            this.CONSUME(K.from);
-            from = this.SUBRULE1(this.expr);
-            length = this.OPTION1(() => (this.CONSUME(K.for), this.SUBRULE2(this.expr)));
+    substringCall: (): Expr => {
+      const token = $.CONSUME(K.substring);
+      $.CONSUME(T.LeftParen);
+      const args = [$.SUBRULE(expressionRules.expr)];
+      let from: Expr | undefined;
+      let length: Expr | undefined;
+      $.OPTION(() => {
+        $.OR([
+          {
+            ALT: () => {
+              $.CONSUME(K.from);
+              from = $.SUBRULE1(expressionRules.expr);
+              length = $.OPTION1(() => ($.CONSUME(K.for), $.SUBRULE2(expressionRules.expr)));
+            },
           },
-        },
-        {
-          ALT: () => {
-            this.CONSUME1(K.for);
-            length = this.SUBRULE3(this.expr);
-            from = this.OPTION2(() => (this.CONSUME1(K.from), this.SUBRULE4(this.expr)));
+          {
+            ALT: () => {
+              $.CONSUME1(K.for);
+              length = $.SUBRULE3(expressionRules.expr);
+              from = $.OPTION2(() => ($.CONSUME1(K.from), $.SUBRULE4(expressionRules.expr)));
+            },
           },
-        },
+          {
+            ALT: () => {
+              $.AT_LEAST_ONE(() => {
+                $.CONSUME(T.Comma);
+                args.push($.SUBRULE5(expressionRules.expr));
+              });
+            },
+          },
+          {
+            ALT: () => {
+              const position = $.CONSUME(K.similar).startOffset;
+              const pattern = $.SUBRULE6(expressionRules.expr);
+              $.CONSUME(K.escape);
+              from = builtInCall(
+                'similar_to_escape',
+                [pattern, $.SUBRULE7(expressionRules.expr)],
+                position,
+              );
+            },
+          },
+        ]);
+      });
+      $.CONSUME(T.RightParen);
+      if ((from ?? length) === undefined) return plainCall('substring', args, token);
+      if (length !== undefined) args.push(from ?? one(token));
+      else if (from !== undefined) args.push(from);
+      if (length !== undefined) args.push(length);
+      return builtInCall('substring', args, token.startOffset);
+    },
+
+    overlayCall: (): Expr => {
+      const token = $.CONSUME(K.overlay);
+      $.CONSUME(T.LeftParen);
+      const args = [$.SUBRULE(expressionRules.expr)];
+      let isPlain = false as boolean;
+      $.OR([
         {
           ALT: () => {
-            this.AT_LEAST_ONE(() => {
-              this.CONSUME(T.Comma);
-              args.push(this.SUBRULE5(this.expr));
+            $.CONSUME(K.placing);
+            args.push($.SUBRULE1(expressionRules.expr));
+            $.CONSUME(K.from);
+            args.push($.SUBRULE2(expressionRules.expr));
+            $.OPTION(() => {
+              $.CONSUME(K.for);
+              args.push($.SUBRULE3(expressionRules.expr));
             });
           },
         },
         {
           ALT: () => {
-            const position = this.CONSUME(K.similar).startOffset;
-            const pattern = this.SUBRULE6(this.expr);
-            this.CONSUME(K.escape);
-            from = builtInCall('similar_to_escape', [pattern, this.SUBRULE7(this.expr)], position);
+            $.CONSUME(T.Comma);
+            isPlain = true;
+            args.push(...$.list($.SUBRULE(expressionRules.expressionList)));
           },
         },
       ]);
-    });
-    this.CONSUME(T.RightParen);
-    if ((from ?? length) === undefined) return plainCall('substring', args, token);
-    if (length !== undefined) args.push(from ?? one(token));
-    else if (from !== undefined) args.push(from);
-    if (length !== undefined) args.push(length);
-    return builtInCall('substring', args, token.startOffset);
-  });
+      $.CONSUME(T.RightParen);
+      return isPlain
+        ? plainCall('overlay', args, token)
+        : builtInCall('overlay', args, token.startOffset);
+    },
 
-  protected readonly overlayCall: Rule<Expr> = this.RULE('overlayCall', (): Expr => {
-    const token = this.CONSUME(K.overlay);
-    this.CONSUME(T.LeftParen);
-    const args = [this.SUBRULE(this.expr)];
-    let isPlain = false as boolean;
-    this.OR([
-      {
-        ALT: () => {
-          this.CONSUME(K.placing);
-          args.push(this.SUBRULE1(this.expr));
-          this.CONSUME(K.from);
-          args.push(this.SUBRULE2(this.expr));
-          this.OPTION(() => {
-            this.CONSUME(K.for);
-            args.push(this.SUBRULE3(this.expr));
-          });
-        },
-      },
-      {
-        ALT: () => {
-          this.CONSUME(T.Comma);
-          isPlain = true;
-          args.push(...this.list(this.SUBRULE(this.expressionList)));
-        },
-      },
-    ]);
-    this.CONSUME(T.RightParen);
-    return isPlain
-      ? plainCall('overlay', args, token)
-      : builtInCall('overlay', args, token.startOffset);
-  });
+    trimCall: (): Expr => {
+      const position = $.CONSUME(K.trim).startOffset;
+      $.CONSUME(T.LeftParen);
+      let name = 'btrim';
+      $.OPTION(() => {
+        name = $.OR([
+          { ALT: () => ($.CONSUME(K.both), 'btrim') },
+          { ALT: () => ($.CONSUME(K.leading), 'ltrim') },
+          { ALT: () => ($.CONSUME(K.trailing), 'rtrim') },
+        ]);
+      });
+      let args: Expr[] = [];
+      $.OPTION1(() => {
+        args = $.SUBRULE(expressionRules.expressionList);
+      });
+      $.OPTION2(() => {
+        $.CONSUME(K.from);
+        const source = $.SUBRULE1(expressionRules.expressionList);
+        args = [...$.list(source), ...$.list(args)];
+      });
+      $.CONSUME(T.RightParen);
+      return builtInCall(name, args, position);
+    },
 
-  protected readonly trimCall: Rule<Expr> = this.RULE('trimCall', (): Expr => {
-    const position = this.CONSUME(K.trim).startOffset;
-    this.CONSUME(T.LeftParen);
-    let name = 'btrim';
-    this.OPTION(() => {
-      name = this.OR([
-        { ALT: () => (this.CONSUME(K.both), 'btrim') },
-        { ALT: () => (this.CONSUME(K.leading), 'ltrim') },
-        { ALT: () => (this.CONSUME(K.trailing), 'rtrim') },
+    normalizeCall: (): Expr => {
+      const position = $.CONSUME(K.normalize).startOffset;
+      $.CONSUME(T.LeftParen);
+      const text = $.SUBRULE(expressionRules.expr);
+      const form = $.OPTION(() => {
+        $.CONSUME(T.Comma);
+        return $.SUBRULE(expressionRules.normalForm);
+      });
+      $.CONSUME(T.RightParen);
+      return builtInCall('normalize', [text, normalFormOf(form, position)], position);
+    },
+
+    groupingCall: (): Expr => {
+      const position = $.CONSUME(K.grouping).startOffset;
+      $.CONSUME(T.LeftParen);
+      const args = $.SUBRULE(expressionRules.expressionList);
+      $.CONSUME(T.RightParen);
+      return { kind: 'grouping', args, position };
+    },
+
+    refusedCall: (): Expr => {
+      const token = $.OR([
+        { ALT: () => $.CONSUME(K.treat) },
+        { ALT: () => $.CONSUME(K.xmlexists) },
+        { ALT: () => $.CONSUME(K.xmlpi) },
+        { ALT: () => $.CONSUME(K.xmlroot) },
       ]);
-    });
-    let args: Expr[] = [];
-    this.OPTION1(() => {
-      args = this.SUBRULE(this.expressionList);
-    });
-    this.OPTION2(() => {
-      this.CONSUME(K.from);
-      const source = this.SUBRULE1(this.expressionList);
-      args = [...this.list(source), ...this.list(args)];
-    });
-    this.CONSUME(T.RightParen);
-    return builtInCall(name, args, position);
+      $.refuse(token.startOffset, valueOf(token).toUpperCase());
+      return { kind: 'null', position: token.startOffset };
+    },
   });
-
-  protected readonly normalizeCall: Rule<Expr> = this.RULE('normalizeCall', (): Expr => {
-    const position = this.CONSUME(K.normalize).startOffset;
-    this.CONSUME(T.LeftParen);
-    const text = this.SUBRULE(this.expr);
-    const form = this.OPTION(() => {
-      this.CONSUME(T.Comma);
-      return this.SUBRULE(this.normalForm);
-    });
-    this.CONSUME(T.RightParen);
-    return builtInCall('normalize', [text, normalFormOf(form, position)], position);
-  });
-
-  protected readonly groupingCall: Rule<Expr> = this.RULE('groupingCall', (): Expr => {
-    const position = this.CONSUME(K.grouping).startOffset;
-    this.CONSUME(T.LeftParen);
-    const args = this.SUBRULE(this.expressionList);
-    this.CONSUME(T.RightParen);
-    return { kind: 'grouping', args, position };
-  });
-
-  protected readonly refusedCall: Rule<Expr> = this.RULE('refusedCall', (): Expr => {
-    const token = this.OR([
-      { ALT: () => this.CONSUME(K.treat) },
-      { ALT: () => this.CONSUME(K.xmlexists) },
-      { ALT: () => this.CONSUME(K.xmlpi) },
-      { ALT: () => this.CONSUME(K.xmlroot) },
-    ]);
-    this.refuse(token.startOffset, valueOf(token).toUpperCase());
-    return { kind: 'null', position: token.startOffset };
-  });
-
-  /**
-   * Returns `list`, or an empty array during the recording phase, when a rule's result is a dummy that cannot be
-   * iterated.
-   */
-  protected list<Element>(list: readonly Element[]): readonly Element[] {
-    return this.RECORDING_PHASE ? [] : list;
-  }
+  return rules;
 }
 
 /**

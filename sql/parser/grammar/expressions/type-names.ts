@@ -3,13 +3,15 @@
  * names here. All other types have the form `[schema.]name[(modifiers)][[]]`.
  */
 import type { IToken } from 'chevrotain';
-import type { Expr, TypeName } from '../../ast/ast.ts';
+import { SqlError, errorPosition } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
-import { errorPosition, SqlError } from '../../../errors/sql-error.ts';
-import { GrammarBase, valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
+import type { Expr, TypeName } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { forwardGrammar } from '../forward.ts';
+import { toQualifiedName } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
 
 type SimpleType = Omit<TypeName, 'arrayDimensions'>;
 
@@ -21,241 +23,233 @@ const SMALLER_FIELDS: Readonly<Record<string, readonly string[]>> = {
   minute: ['second'],
 };
 
-export abstract class TypeGrammar extends GrammarBase {
-  protected abstract readonly expressionList: Rule<Expr[]>;
+export function typeNameGrammar($: Parser) {
+  const forwardRules = $.use(forwardGrammar);
 
-  protected readonly typeName: Rule<TypeName> = this.RULE('typeName', (): TypeName => {
-    this.OPTION(() => {
-      this.refuse(this.CONSUME(K.setof).startOffset, 'SETOF');
-    });
-    const type = this.SUBRULE(this.simpleType);
-    let arrayDimensions = 0;
-    let hasWord = false;
-    // `int array[3]`, or `int[3][3]`.
-    this.OPTION1(() => {
-      this.CONSUME(K.array);
-      arrayDimensions = 1;
-      hasWord = true;
-    });
-    this.MANY(() => {
-      this.CONSUME(T.LeftBracket);
-      this.OPTION2(() => this.CONSUME(T.IntegerLiteral));
-      this.CONSUME(T.RightBracket);
-      if (!hasWord) arrayDimensions++;
-    });
-    return { ...type, arrayDimensions };
-  });
-
-  protected readonly simpleType: Rule<SimpleType> = this.RULE('simpleType', (): SimpleType =>
-    this.OR([
-      {
-        // DOUBLE without PRECISION is an ordinary name.
-        GATE: () => !this.isNext(K.double) || this.isSecond(K.precision),
-        ALT: () => this.SUBRULE(this.keywordType),
-      },
-      { ALT: () => this.SUBRULE(this.genericType) },
-    ]),
-  );
-
-  /** Parses a type with keyword syntax, such as `double precision` or `timestamp with time zone`. */
-  protected readonly keywordType: Rule<SimpleType> = this.RULE('keywordType', (): SimpleType =>
-    this.OR([
-      {
-        ALT: () => {
-          const token = this.CONSUME(T.PlainTypeKeyword);
-          return builtIn(T.PLAIN_TYPE_NAMES.get(valueOf(token)) ?? '', token, []);
-        },
-      },
-      { ALT: () => this.SUBRULE(this.floatType) },
-      { ALT: () => this.SUBRULE(this.doubleType) },
-      { ALT: () => this.SUBRULE(this.numericType) },
-      { ALT: () => this.SUBRULE(this.bitType) },
-      { ALT: () => this.SUBRULE(this.characterType) },
-      { ALT: () => this.SUBRULE(this.timeType) },
-      { ALT: () => this.SUBRULE(this.intervalType) },
-    ]),
-  );
-
-  protected readonly typeModifiers: Rule<Expr[]> = this.RULE('typeModifiers', (): Expr[] => {
-    this.CONSUME(T.LeftParen);
-    const modifiers = this.SUBRULE(this.expressionList);
-    this.CONSUME(T.RightParen);
-    return modifiers;
-  });
-
-  protected readonly floatType: Rule<SimpleType> = this.RULE('floatType', (): SimpleType => {
-    const token = this.CONSUME(K.float);
-    let bits: number | undefined;
-    let position = 0;
-    this.OPTION(() => {
-      this.CONSUME(T.LeftParen);
-      const digits = this.CONSUME(T.IntegerLiteral);
-      bits = Number(digits.image);
-      position = digits.startOffset;
-      this.CONSUME(T.RightParen);
-    });
-    if (this.RECORDING_PHASE || bits === undefined) return builtIn('float8', token, []);
-    if (bits < 1 || bits > 53) {
-      const limit = bits < 1 ? 'at least 1 bit' : 'less than 54 bits';
-      const message = `precision for type float must be ${limit}`;
-      throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, {
-        position: errorPosition(this.source, position),
+  const rules = $.rules({
+    typeName: (): TypeName => {
+      $.OPTION(() => {
+        $.refuse($.CONSUME(K.setof).startOffset, 'SETOF');
       });
-    }
-    return builtIn(bits <= 24 ? 'float4' : 'float8', token, []);
-  });
+      const type = $.SUBRULE(rules.simpleType);
+      let arrayDimensions = 0;
+      let hasWord = false;
+      // `int array[3]`, or `int[3][3]`.
+      $.OPTION1(() => {
+        $.CONSUME(K.array);
+        arrayDimensions = 1;
+        hasWord = true;
+      });
+      $.MANY(() => {
+        $.CONSUME(T.LeftBracket);
+        $.OPTION2(() => $.CONSUME(T.IntegerLiteral));
+        $.CONSUME(T.RightBracket);
+        if (!hasWord) arrayDimensions++;
+      });
+      return { ...type, arrayDimensions };
+    },
 
-  protected readonly doubleType: Rule<SimpleType> = this.RULE('doubleType', (): SimpleType => {
-    const token = this.CONSUME(K.double);
-    this.CONSUME(K.precision);
-    return builtIn('float8', token, []);
-  });
+    simpleType: (): SimpleType =>
+      $.OR([
+        {
+          // DOUBLE without PRECISION is an ordinary name.
+          GATE: () => !$.isNext(K.double) || $.isSecond(K.precision),
+          ALT: () => $.SUBRULE(rules.keywordType),
+        },
+        { ALT: () => $.SUBRULE(rules.genericType) },
+      ]),
 
-  protected readonly numericType: Rule<SimpleType> = this.RULE('numericType', (): SimpleType => {
-    const token = this.OR([
-      { ALT: () => this.CONSUME(K.numeric) },
-      { ALT: () => this.CONSUME(K.decimal) },
-      { ALT: () => this.CONSUME(K.dec) },
-    ]);
-    const modifiers = this.OPTION(() => this.SUBRULE(this.typeModifiers)) ?? [];
-    return builtIn('numeric', token, modifiers);
-  });
+    /** Parses a type with keyword syntax, such as `double precision` or `timestamp with time zone`. */
+    keywordType: (): SimpleType =>
+      $.OR([
+        {
+          ALT: () => {
+            const token = $.CONSUME(T.PlainTypeKeyword);
+            return builtIn(T.PLAIN_TYPE_NAMES.get(valueOf(token)) ?? '', token, []);
+          },
+        },
+        { ALT: () => $.SUBRULE(rules.floatType) },
+        { ALT: () => $.SUBRULE(rules.doubleType) },
+        { ALT: () => $.SUBRULE(rules.numericType) },
+        { ALT: () => $.SUBRULE(rules.bitType) },
+        { ALT: () => $.SUBRULE(rules.characterType) },
+        { ALT: () => $.SUBRULE(rules.timeType) },
+        { ALT: () => $.SUBRULE(rules.intervalType) },
+      ]),
 
-  protected readonly bitType: Rule<SimpleType> = this.RULE('bitType', (): SimpleType => {
-    const token = this.CONSUME(K.bit);
-    const varying = this.OPTION(() => this.CONSUME(K.varying));
-    const modifiers = this.OPTION1(() => this.SUBRULE(this.typeModifiers));
-    if (varying !== undefined) return builtIn('varbit', token, modifiers ?? []);
-    return builtIn('bit', token, modifiers ?? [one(token)]);
-  });
+    typeModifiers: (): Expr[] => {
+      $.CONSUME(T.LeftParen);
+      const modifiers = $.SUBRULE(forwardRules.expressionList);
+      $.CONSUME(T.RightParen);
+      return modifiers;
+    },
 
-  protected readonly characterType: Rule<SimpleType> = this.RULE(
-    'characterType',
-    (): SimpleType => {
-      const position = this.here();
-      this.OPTION(() => this.CONSUME(K.national));
+    floatType: (): SimpleType => {
+      const token = $.CONSUME(K.float);
+      let bits: number | undefined;
+      let position = 0;
+      $.OPTION(() => {
+        $.CONSUME(T.LeftParen);
+        const digits = $.CONSUME(T.IntegerLiteral);
+        bits = Number(digits.image);
+        position = digits.startOffset;
+        $.CONSUME(T.RightParen);
+      });
+      if ($.RECORDING_PHASE || bits === undefined) return builtIn('float8', token, []);
+      if (bits < 1 || bits > 53) {
+        const limit = bits < 1 ? 'at least 1 bit' : 'less than 54 bits';
+        const message = `precision for type float must be ${limit}`;
+        throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, {
+          position: errorPosition($.source, position),
+        });
+      }
+      return builtIn(bits <= 24 ? 'float4' : 'float8', token, []);
+    },
+
+    doubleType: (): SimpleType => {
+      const token = $.CONSUME(K.double);
+      $.CONSUME(K.precision);
+      return builtIn('float8', token, []);
+    },
+
+    numericType: (): SimpleType => {
+      const token = $.OR([
+        { ALT: () => $.CONSUME(K.numeric) },
+        { ALT: () => $.CONSUME(K.decimal) },
+        { ALT: () => $.CONSUME(K.dec) },
+      ]);
+      const modifiers = $.OPTION(() => $.SUBRULE(rules.typeModifiers)) ?? [];
+      return builtIn('numeric', token, modifiers);
+    },
+
+    bitType: (): SimpleType => {
+      const token = $.CONSUME(K.bit);
+      const varying = $.OPTION(() => $.CONSUME(K.varying));
+      const modifiers = $.OPTION1(() => $.SUBRULE(rules.typeModifiers));
+      if (varying !== undefined) return builtIn('varbit', token, modifiers ?? []);
+      return builtIn('bit', token, modifiers ?? [one(token)]);
+    },
+
+    characterType: (): SimpleType => {
+      const position = $.here();
+      $.OPTION(() => $.CONSUME(K.national));
       let isVarying = false as boolean;
-      const token = this.OR([
-        { ALT: () => this.CONSUME(K.character) },
-        { ALT: () => this.CONSUME(K.char) },
-        { ALT: () => this.CONSUME(K.nchar) },
+      const token = $.OR([
+        { ALT: () => $.CONSUME(K.character) },
+        { ALT: () => $.CONSUME(K.char) },
+        { ALT: () => $.CONSUME(K.nchar) },
         {
           ALT: () => {
             isVarying = true;
-            return this.CONSUME(K.varchar);
+            return $.CONSUME(K.varchar);
           },
         },
       ]);
-      this.OPTION1({
+      $.OPTION1({
         GATE: () => !isVarying,
         DEF: () => {
-          this.CONSUME(K.varying);
+          $.CONSUME(K.varying);
           isVarying = true;
         },
       });
-      const modifiers = this.OPTION2(() => this.SUBRULE(this.typeModifiers));
+      const modifiers = $.OPTION2(() => $.SUBRULE(rules.typeModifiers));
       const type = isVarying
         ? builtIn('varchar', token, modifiers ?? [])
         : builtIn('bpchar', token, modifiers ?? [one(token)]);
       return { ...type, position };
     },
-  );
 
-  protected readonly timeType: Rule<SimpleType> = this.RULE('timeType', (): SimpleType => {
-    const token = this.OR([
-      { ALT: () => this.CONSUME(K.timestamp) },
-      { ALT: () => this.CONSUME(K.time) },
-    ]);
-    const modifiers = this.OPTION(() => this.SUBRULE(this.typeModifiers)) ?? [];
-    let withZone = false as boolean;
-    // WITH or WITHOUT may also start the clause after the type, so check that TIME follows.
-    this.OPTION1({
-      GATE: () => this.isSecond(K.time),
-      DEF: () => {
-        withZone = this.OR1([
-          {
-            ALT: () => {
-              this.CONSUME(K.with);
-              return true;
+    timeType: (): SimpleType => {
+      const token = $.OR([{ ALT: () => $.CONSUME(K.timestamp) }, { ALT: () => $.CONSUME(K.time) }]);
+      const modifiers = $.OPTION(() => $.SUBRULE(rules.typeModifiers)) ?? [];
+      let withZone = false as boolean;
+      // WITH or WITHOUT may also start the clause after the type, so check that TIME follows.
+      $.OPTION1({
+        GATE: () => $.isSecond(K.time),
+        DEF: () => {
+          withZone = $.OR1([
+            {
+              ALT: () => {
+                $.CONSUME(K.with);
+                return true;
+              },
             },
-          },
-          {
-            ALT: () => {
-              this.CONSUME(K.without);
-              return false;
+            {
+              ALT: () => {
+                $.CONSUME(K.without);
+                return false;
+              },
             },
-          },
-        ]);
-        this.CONSUME1(K.time);
-        this.CONSUME(K.zone);
-      },
-    });
-    return builtIn(valueOf(token) + (withZone ? 'tz' : ''), token, modifiers);
-  });
+          ]);
+          $.CONSUME1(K.time);
+          $.CONSUME(K.zone);
+        },
+      });
+      return builtIn(valueOf(token) + (withZone ? 'tz' : ''), token, modifiers);
+    },
 
-  /** Parses INTERVAL with either a seconds precision or a field qualifier. */
-  protected readonly intervalType: Rule<SimpleType> = this.RULE('intervalType', (): SimpleType => {
-    const token = this.CONSUME(K.interval);
-    const modifiers = this.OPTION(() => this.SUBRULE(this.typeModifiers));
-    const intervalFields = this.OPTION1({
-      GATE: () => modifiers === undefined,
-      DEF: () => this.SUBRULE(this.intervalFields),
-    });
-    return { ...builtIn('interval', token, modifiers ?? []), intervalFields };
-  });
+    /** Parses INTERVAL with either a seconds precision or a field qualifier. */
+    intervalType: (): SimpleType => {
+      const token = $.CONSUME(K.interval);
+      const modifiers = $.OPTION(() => $.SUBRULE(rules.typeModifiers));
+      const intervalFields = $.OPTION1({
+        GATE: () => modifiers === undefined,
+        DEF: () => $.SUBRULE(rules.intervalFields),
+      });
+      return { ...builtIn('interval', token, modifiers ?? []), intervalFields };
+    },
 
-  /** Parses a field qualifier such as `DAY TO SECOND(3)`, and returns it as lower-case text. */
-  protected readonly intervalFields: Rule<string> = this.RULE('intervalFields', (): string => {
-    const first = this.SUBRULE(this.intervalField, { ARGS: [undefined] });
-    const last = this.OPTION({
-      GATE: () => SMALLER_FIELDS[first] !== undefined,
-      DEF: () => {
-        this.CONSUME(K.to);
-        return this.SUBRULE1(this.intervalField, { ARGS: [first] });
-      },
-    });
-    return last === undefined ? first : `${first} to ${last}`;
-  });
+    /** Parses a field qualifier such as `DAY TO SECOND(3)`, and returns it as lower-case text. */
+    intervalFields: (): string => {
+      const first = $.SUBRULE(rules.intervalField, { ARGS: [undefined] });
+      const last = $.OPTION({
+        GATE: () => SMALLER_FIELDS[first] !== undefined,
+        DEF: () => {
+          $.CONSUME(K.to);
+          return $.SUBRULE1(rules.intervalField, { ARGS: [first] });
+        },
+      });
+      return last === undefined ? first : `${first} to ${last}`;
+    },
 
-  /** Parses one interval field. After TO, `after` is the first field of the qualifier and restricts the choices. */
-  protected readonly intervalField: Rule<string, [after: string | undefined]> = this.RULE(
-    'intervalField',
-    (after: string | undefined): string => {
+    /** Parses one interval field. After TO, `after` is the first field of the qualifier and restricts the choices. */
+    intervalField: (after: string | undefined): string => {
       const isNext = (field: string) => (): boolean =>
         after === undefined || SMALLER_FIELDS[after]?.includes(field) === true;
-      return this.OR([
-        { GATE: isNext('year'), ALT: () => valueOf(this.CONSUME(K.year)) },
-        { GATE: isNext('month'), ALT: () => valueOf(this.CONSUME(K.month)) },
-        { GATE: isNext('day'), ALT: () => valueOf(this.CONSUME(K.day)) },
-        { GATE: isNext('hour'), ALT: () => valueOf(this.CONSUME(K.hour)) },
-        { GATE: isNext('minute'), ALT: () => valueOf(this.CONSUME(K.minute)) },
+      return $.OR([
+        { GATE: isNext('year'), ALT: () => valueOf($.CONSUME(K.year)) },
+        { GATE: isNext('month'), ALT: () => valueOf($.CONSUME(K.month)) },
+        { GATE: isNext('day'), ALT: () => valueOf($.CONSUME(K.day)) },
+        { GATE: isNext('hour'), ALT: () => valueOf($.CONSUME(K.hour)) },
+        { GATE: isNext('minute'), ALT: () => valueOf($.CONSUME(K.minute)) },
         {
           GATE: isNext('second'),
           ALT: () => {
-            let field = valueOf(this.CONSUME(K.second));
-            this.OPTION(() => {
-              this.CONSUME(T.LeftParen);
-              field += `(${this.CONSUME(T.IntegerLiteral).image})`;
-              this.CONSUME(T.RightParen);
+            let field = valueOf($.CONSUME(K.second));
+            $.OPTION(() => {
+              $.CONSUME(T.LeftParen);
+              field += `(${$.CONSUME(T.IntegerLiteral).image})`;
+              $.CONSUME(T.RightParen);
             });
             return field;
           },
         },
       ]);
     },
-  );
 
-  protected readonly genericType: Rule<SimpleType> = this.RULE('genericType', (): SimpleType => {
-    const token = this.CONSUME(T.TypeFunctionName);
-    const parts = [valueOf(token)];
-    this.MANY(() => {
-      this.CONSUME(T.Dot);
-      parts.push(valueOf(this.CONSUME(T.ColumnLabel)));
-    });
-    const modifiers = this.OPTION(() => this.SUBRULE(this.typeModifiers)) ?? [];
-    const { schema, name, position } = this.toQualifiedName(parts, token.startOffset);
-    return { schema, name, modifiers, intervalFields: undefined, position };
+    genericType: (): SimpleType => {
+      const token = $.CONSUME(T.TypeFunctionName);
+      const parts = [valueOf(token)];
+      $.MANY(() => {
+        $.CONSUME(T.Dot);
+        parts.push(valueOf($.CONSUME(T.ColumnLabel)));
+      });
+      const modifiers = $.OPTION(() => $.SUBRULE(rules.typeModifiers)) ?? [];
+      const { schema, name, position } = toQualifiedName($, parts, token.startOffset);
+      return { schema, name, modifiers, intervalFields: undefined, position };
+    },
   });
+  return rules;
 }
 
 function builtIn(name: string, token: IToken, modifiers: readonly Expr[]): SimpleType {

@@ -17,31 +17,47 @@ import type {
   Update,
 } from '../../ast/ast-change.ts';
 import type { Expr, Subscript, WithClause } from '../../ast/ast.ts';
-import { QueryGrammar, queryOf } from './query.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
-import type { StorageParameter } from '../../ast/ast-schema.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { callGrammar } from '../expressions/call.ts';
+import { expressionGrammar } from '../expressions/expression.ts';
+import { operandGrammar } from '../expressions/operand.ts';
+import { windowGrammar } from '../expressions/window.ts';
+import { forwardGrammar } from '../forward.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { optionGrammar } from '../schema/options.ts';
+import { fromGrammar } from './from.ts';
+import { queryGrammar, queryOf } from './query.ts';
 
 type InsertSource = Pick<Insert, 'columns' | 'overriding' | 'source'>;
 
-export abstract class ChangeGrammar extends QueryGrammar {
-  protected abstract readonly storageParameters: Rule<StorageParameter[]>;
+export function changeGrammar($: Parser) {
+  const dispatch = $.use(dispatchGrammar);
+  const callRules = $.use(callGrammar);
+  const expressionRules = $.use(expressionGrammar);
+  const forwardRules = $.use(forwardGrammar);
+  const fromRules = $.use(fromGrammar);
+  const nameRules = $.use(nameGrammar);
+  const operandRules = $.use(operandGrammar);
+  const optionRules = $.use(optionGrammar);
+  const queryRules = $.use(queryGrammar);
+  const windowRules = $.use(windowGrammar);
 
-  protected readonly insert: Rule<Insert, [withClause: WithClause | undefined]> = this.RULE(
-    'insert',
-    (withClause: WithClause | undefined): Insert => {
-      const position = this.CONSUME(K.insert).startOffset;
-      this.CONSUME(K.into);
-      const table = this.SUBRULE(this.qualifiedName);
-      const alias = this.OPTION(() => {
-        this.CONSUME(K.as);
-        return valueOf(this.CONSUME(T.ColumnName));
+  const rules = $.rules({
+    insert: (withClause: WithClause | undefined): Insert => {
+      const position = $.CONSUME(K.insert).startOffset;
+      $.CONSUME(K.into);
+      const table = $.SUBRULE(nameRules.qualifiedName);
+      const alias = $.OPTION(() => {
+        $.CONSUME(K.as);
+        return valueOf($.CONSUME(T.ColumnName));
       });
-      const { columns, overriding, source } = this.SUBRULE(this.insertSource);
-      const onConflict = this.OPTION1(() => this.SUBRULE(this.onConflict));
-      const returning = this.OPTION2(() => this.SUBRULE(this.returning)) ?? [];
+      const { columns, overriding, source } = $.SUBRULE(rules.insertSource);
+      const onConflict = $.OPTION1(() => $.SUBRULE(rules.onConflict));
+      const returning = $.OPTION2(() => $.SUBRULE(queryRules.returning)) ?? [];
       return {
         kind: 'insert',
         with: withClause,
@@ -55,77 +71,52 @@ export abstract class ChangeGrammar extends QueryGrammar {
         position,
       };
     },
-  );
 
-  protected readonly insertSource: Rule<InsertSource> = this.RULE(
-    'insertSource',
-    (): InsertSource =>
-      this.OR<InsertSource>([
+    insertSource: (): InsertSource =>
+      $.OR<InsertSource>([
         {
           ALT: () => {
-            this.CONSUME(K.default);
-            this.CONSUME(K.values);
+            $.CONSUME(K.default);
+            $.CONSUME(K.values);
             return { columns: [], overriding: undefined, source: undefined };
           },
         },
         {
           // A parenthesis starts the column list, unless it encloses the query.
-          GATE: () => !this.isNext(T.LeftParen) || this.#isParenthesizedQueryNext(),
+          GATE: () => !$.isNext(T.LeftParen) || isParenthesizedQueryNext($),
           ALT: () => {
-            const overriding = this.OPTION(() => this.SUBRULE(this.overriding));
-            return { columns: [], overriding, source: this.SUBRULE(this.query) };
+            const overriding = $.OPTION(() => $.SUBRULE(rules.overriding));
+            return { columns: [], overriding, source: $.SUBRULE(queryRules.query) };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(T.LeftParen);
-            const columns = this.SUBRULE(this.insertColumns);
-            this.CONSUME(T.RightParen);
-            const overriding = this.OPTION1(() => this.SUBRULE1(this.overriding));
-            return { columns, overriding, source: this.SUBRULE1(this.query) };
+            $.CONSUME(T.LeftParen);
+            const columns = $.SUBRULE(rules.insertColumns);
+            $.CONSUME(T.RightParen);
+            const overriding = $.OPTION1(() => $.SUBRULE1(rules.overriding));
+            return { columns, overriding, source: $.SUBRULE1(queryRules.query) };
           },
         },
       ]),
-  );
 
-  #isParenthesizedQueryNext(): boolean {
-    let i = 2;
-    while (this.LA(i).tokenType === T.LeftParen) i++;
-    const type = this.LA(i).tokenType;
-    return type === K.select || type === K.values || type === K.with || type === K.table;
-  }
+    insertColumns: (): TargetColumn[] => $.commaSeparated(rules.targetColumn),
 
-  protected readonly insertColumns: Rule<TargetColumn[]> = this.RULE(
-    'insertColumns',
-    (): TargetColumn[] => {
-      const columns: TargetColumn[] = [];
-      this.AT_LEAST_ONE_SEP({
-        SEP: T.Comma,
-        DEF: () => {
-          columns.push(this.SUBRULE(this.targetColumn));
-        },
-      });
-      return columns;
-    },
-  );
-
-  protected readonly targetColumn: Rule<TargetColumn> = this.RULE(
-    'targetColumn',
-    (): TargetColumn => {
-      const column = this.SUBRULE(this.identifier);
+    targetColumn: (): TargetColumn => {
+      const column = $.SUBRULE(nameRules.identifier);
       const parts = [{ ...column, subscripts: [] as Subscript[] }];
-      this.MANY(() => {
-        this.OR([
+      $.MANY(() => {
+        $.OR([
           {
             ALT: () => {
-              const subscript = this.SUBRULE(this.subscript);
+              const subscript = $.SUBRULE(operandRules.subscript);
               parts.at(-1)?.subscripts.push(subscript);
             },
           },
           {
             ALT: () => {
-              this.CONSUME(T.Dot);
-              const token = this.CONSUME(T.ColumnLabel);
+              $.CONSUME(T.Dot);
+              const token = $.CONSUME(T.ColumnLabel);
               parts.push({ name: valueOf(token), position: token.startOffset, subscripts: [] });
             },
           },
@@ -133,144 +124,123 @@ export abstract class ChangeGrammar extends QueryGrammar {
       });
       return (parts as TargetColumn[]).reduceRight((field, part) => ({ ...part, field }));
     },
-  );
 
-  protected readonly overriding: Rule<'system' | 'user'> = this.RULE(
-    'overriding',
-    (): 'system' | 'user' => {
-      this.CONSUME(K.overriding);
-      const which = this.OR<'system' | 'user'>([
-        { ALT: () => (this.CONSUME(K.system), 'system') },
-        { ALT: () => (this.CONSUME(K.user), 'user') },
+    overriding: (): 'system' | 'user' => {
+      $.CONSUME(K.overriding);
+      const which = $.OR<'system' | 'user'>([
+        { ALT: () => ($.CONSUME(K.system), 'system') },
+        { ALT: () => ($.CONSUME(K.user), 'user') },
       ]);
-      this.CONSUME(K.value);
+      $.CONSUME(K.value);
       return which;
     },
-  );
 
-  protected readonly onConflict: Rule<OnConflict> = this.RULE('onConflict', (): OnConflict => {
-    const position = this.CONSUME(K.on).startOffset;
-    this.CONSUME(K.conflict);
-    let target: OnConflict['target'];
-    this.OPTION(() => {
-      target = this.OR<ConflictColumns | ConflictConstraint>([
-        { ALT: () => this.SUBRULE(this.conflictColumns) },
+    onConflict: (): OnConflict => {
+      const position = $.CONSUME(K.on).startOffset;
+      $.CONSUME(K.conflict);
+      let target: OnConflict['target'];
+      $.OPTION(() => {
+        target = $.OR<ConflictColumns | ConflictConstraint>([
+          { ALT: () => $.SUBRULE(rules.conflictColumns) },
+          {
+            ALT: () => {
+              $.CONSUME1(K.on);
+              $.CONSUME(K.constraint);
+              const { name, position: at } = $.SUBRULE(nameRules.identifier);
+              return { kind: 'conflict constraint', name, position: at };
+            },
+          },
+        ]);
+      });
+      $.CONSUME(K.do);
+      return $.OR1<OnConflict>([
         {
           ALT: () => {
-            this.CONSUME1(K.on);
-            this.CONSUME(K.constraint);
-            const { name, position: at } = this.SUBRULE(this.identifier);
-            return { kind: 'conflict constraint', name, position: at };
+            $.CONSUME(K.nothing);
+            return { target, action: 'nothing', set: [], where: undefined, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.update);
+            const set = $.SUBRULE(rules.setClause);
+            const where = $.OPTION1(() => $.SUBRULE(queryRules.whereClause));
+            return { target, action: 'update', set, where, position };
           },
         },
       ]);
-    });
-    this.CONSUME(K.do);
-    return this.OR1<OnConflict>([
-      {
-        ALT: () => {
-          this.CONSUME(K.nothing);
-          return { target, action: 'nothing', set: [], where: undefined, position };
-        },
-      },
-      {
-        ALT: () => {
-          this.CONSUME(K.update);
-          const set = this.SUBRULE(this.setClause);
-          const where = this.OPTION1(() => this.SUBRULE(this.whereClause));
-          return { target, action: 'update', set, where, position };
-        },
-      },
-    ]);
-  });
+    },
 
-  protected readonly conflictColumns: Rule<ConflictColumns> = this.RULE(
-    'conflictColumns',
-    (): ConflictColumns => {
-      const columns = this.SUBRULE(this.indexElements);
-      const where = this.OPTION(() => this.SUBRULE(this.whereClause));
+    conflictColumns: (): ConflictColumns => {
+      const columns = $.SUBRULE(rules.indexElements);
+      const where = $.OPTION(() => $.SUBRULE(queryRules.whereClause));
       return { kind: 'conflict columns', columns, where };
     },
-  );
 
-  /** `(a, lower(b) DESC, (c + 1))` */
-  protected readonly indexElements: Rule<IndexElement[]> = this.RULE(
-    'indexElements',
-    (): IndexElement[] => {
-      this.CONSUME(T.LeftParen);
-      const elements: IndexElement[] = [];
-      this.AT_LEAST_ONE_SEP({
-        SEP: T.Comma,
-        DEF: () => {
-          elements.push(this.SUBRULE(this.indexElement));
-        },
-      });
-      this.CONSUME(T.RightParen);
+    /** `(a, lower(b) DESC, (c + 1))` */
+    indexElements: (): IndexElement[] => {
+      $.CONSUME(T.LeftParen);
+      const elements = $.commaSeparated(rules.indexElement);
+      $.CONSUME(T.RightParen);
       return elements;
     },
-  );
 
-  protected readonly indexElement: Rule<IndexElement> = this.RULE(
-    'indexElement',
-    (): IndexElement => {
-      const position = this.here();
-      const { column, expr } = this.SUBRULE(this.indexKey);
-      const collation = this.OPTION(() => {
-        this.CONSUME(K.collate);
-        return this.SUBRULE(this.qualifiedName);
+    indexElement: (): IndexElement => {
+      const position = $.here();
+      const { column, expr } = $.SUBRULE(rules.indexKey);
+      const collation = $.OPTION(() => {
+        $.CONSUME(K.collate);
+        return $.SUBRULE(nameRules.qualifiedName);
       });
       // NULLS is also a valid identifier. Here it always starts NULLS FIRST or LAST, so an operator class of that name
       // must be quoted.
-      const operatorClass = this.OPTION1({
-        GATE: () => !this.isNext(K.nulls),
-        DEF: () => this.SUBRULE1(this.qualifiedName),
+      const operatorClass = $.OPTION1({
+        GATE: () => !$.isNext(K.nulls),
+        DEF: () => $.SUBRULE1(nameRules.qualifiedName),
       });
-      const classParameters = this.OPTION4({
+      const classParameters = $.OPTION4({
         GATE: () => operatorClass !== undefined,
-        DEF: () => this.SUBRULE(this.storageParameters),
+        DEF: () => $.SUBRULE(optionRules.storageParameters),
       });
       let descending = false;
-      this.OPTION2(() => {
-        descending = this.OR([
-          { ALT: () => (this.CONSUME(K.asc), false) },
-          { ALT: () => (this.CONSUME(K.desc), true) },
+      $.OPTION2(() => {
+        descending = $.OR([
+          { ALT: () => ($.CONSUME(K.asc), false) },
+          { ALT: () => ($.CONSUME(K.desc), true) },
         ]);
       });
-      const nullsFirst = this.OPTION3(() => this.SUBRULE(this.nullsOrder));
+      const nullsFirst = $.OPTION3(() => $.SUBRULE(windowRules.nullsOrder));
       const ofClass = { operatorClass, classParameters };
       return { column, expr, collation, ...ofClass, descending, nullsFirst, position };
     },
-  );
 
-  protected readonly indexKey: Rule<Pick<IndexElement, 'column' | 'expr'>> = this.RULE(
-    'indexKey',
-    (): Pick<IndexElement, 'column' | 'expr'> =>
-      this.OR<Pick<IndexElement, 'column' | 'expr'>>([
+    indexKey: (): Pick<IndexElement, 'column' | 'expr'> =>
+      $.OR<Pick<IndexElement, 'column' | 'expr'>>([
         {
           ALT: () => {
-            this.CONSUME(T.LeftParen);
-            const expr = this.SUBRULE(this.expr);
-            this.CONSUME(T.RightParen);
+            $.CONSUME(T.LeftParen);
+            const expr = $.SUBRULE(expressionRules.expr);
+            $.CONSUME(T.RightParen);
             return { column: undefined, expr };
           },
         },
         {
-          GATE: () => this.isSecond(T.LeftParen),
-          ALT: () => ({ column: undefined, expr: this.SUBRULE(this.specialCall) }),
+          GATE: () => $.isSecond(T.LeftParen),
+          ALT: () => ({ column: undefined, expr: $.SUBRULE(callRules.specialCall) }),
           IGNORE_AMBIGUITIES: true,
         },
-        { ALT: () => ({ column: undefined, expr: this.SUBRULE(this.castCall) }) },
+        { ALT: () => ({ column: undefined, expr: $.SUBRULE(operandRules.castCall) }) },
         {
           ALT: () => {
-            const token = this.CONSUME(T.ColumnName);
+            const token = $.CONSUME(T.ColumnName);
             const name = valueOf(token);
-            const expr = this.OPTION(() => {
+            const expr = $.OPTION(() => {
               const parts = [name];
-              this.MANY(() => {
-                this.CONSUME(T.Dot);
-                parts.push(valueOf(this.CONSUME(T.ColumnLabel)));
+              $.MANY(() => {
+                $.CONSUME(T.Dot);
+                parts.push(valueOf($.CONSUME(T.ColumnLabel)));
               });
-              return this.SUBRULE(this.callTail, { ARGS: [parts, token.startOffset] });
+              return $.SUBRULE(callRules.callTail, { ARGS: [parts, token.startOffset] });
             });
             return { column: expr === undefined ? name : undefined, expr };
           },
@@ -278,60 +248,49 @@ export abstract class ChangeGrammar extends QueryGrammar {
         {
           // Keywords such as LEFT can name a function but not a column.
           ALT: () => {
-            const token = this.CONSUME(T.TypeFunctionKeyword);
+            const token = $.CONSUME(T.TypeFunctionKeyword);
             const args: [string[], number] = [[valueOf(token)], token.startOffset];
-            return { column: undefined, expr: this.SUBRULE1(this.callTail, { ARGS: args }) };
+            return { column: undefined, expr: $.SUBRULE1(callRules.callTail, { ARGS: args }) };
           },
         },
       ]),
-  );
 
-  protected readonly setClause: Rule<SetItem[]> = this.RULE('setClause', (): SetItem[] => {
-    this.CONSUME(K.set);
-    const items: SetItem[] = [];
-    this.AT_LEAST_ONE_SEP({
-      SEP: T.Comma,
-      DEF: () => {
-        items.push(this.SUBRULE(this.setItem));
-      },
-    });
-    return items;
-  });
+    setClause: (): SetItem[] => {
+      $.CONSUME(K.set);
+      return $.commaSeparated(rules.setItem);
+    },
 
-  protected readonly setItem: Rule<SetItem> = this.RULE('setItem', (): SetItem =>
-    this.OR<SetItem>([
-      {
-        ALT: () => {
-          const column = this.SUBRULE(this.targetColumn);
-          this.CONSUME(T.Equals);
-          return { kind: 'set column', column, value: this.SUBRULE(this.expr) };
+    setItem: (): SetItem =>
+      $.OR<SetItem>([
+        {
+          ALT: () => {
+            const column = $.SUBRULE(rules.targetColumn);
+            $.CONSUME(T.Equals);
+            return { kind: 'set column', column, value: $.SUBRULE(expressionRules.expr) };
+          },
         },
-      },
-      {
-        ALT: () => {
-          this.CONSUME(T.LeftParen);
-          const columns = this.SUBRULE(this.insertColumns);
-          this.CONSUME(T.RightParen);
-          this.CONSUME1(T.Equals);
-          const value: Expr = this.SUBRULE1(this.expr);
-          return { kind: 'set columns', columns, value };
+        {
+          ALT: () => {
+            $.CONSUME(T.LeftParen);
+            const columns = $.SUBRULE(rules.insertColumns);
+            $.CONSUME(T.RightParen);
+            $.CONSUME1(T.Equals);
+            const value: Expr = $.SUBRULE1(expressionRules.expr);
+            return { kind: 'set columns', columns, value };
+          },
         },
-      },
-    ]),
-  );
+      ]),
 
-  protected readonly update: Rule<Update, [withClause: WithClause | undefined]> = this.RULE(
-    'update',
-    (withClause: WithClause | undefined): Update => {
-      const position = this.CONSUME(K.update).startOffset;
-      const table = this.SUBRULE(this.relation);
-      const set = this.SUBRULE(this.setClause);
-      const from = this.OPTION(() => {
-        this.CONSUME(K.from);
-        return this.SUBRULE(this.fromList);
+    update: (withClause: WithClause | undefined): Update => {
+      const position = $.CONSUME(K.update).startOffset;
+      const table = $.SUBRULE(fromRules.relation);
+      const set = $.SUBRULE(rules.setClause);
+      const from = $.OPTION(() => {
+        $.CONSUME(K.from);
+        return $.SUBRULE(fromRules.fromList);
       });
-      const filter = this.OPTION1(() => this.SUBRULE(this.rowFilter));
-      const returning = this.OPTION2(() => this.SUBRULE(this.returning)) ?? [];
+      const filter = $.OPTION1(() => $.SUBRULE(fromRules.rowFilter));
+      const returning = $.OPTION2(() => $.SUBRULE(queryRules.returning)) ?? [];
       return {
         kind: 'update',
         with: withClause,
@@ -344,20 +303,17 @@ export abstract class ChangeGrammar extends QueryGrammar {
         position,
       };
     },
-  );
 
-  protected readonly delete: Rule<Delete, [withClause: WithClause | undefined]> = this.RULE(
-    'delete',
-    (withClause: WithClause | undefined): Delete => {
-      const position = this.CONSUME(K.delete).startOffset;
-      this.CONSUME(K.from);
-      const table = this.SUBRULE(this.relation);
-      const using = this.OPTION(() => {
-        this.CONSUME(K.using);
-        return this.SUBRULE(this.fromList);
+    delete: (withClause: WithClause | undefined): Delete => {
+      const position = $.CONSUME(K.delete).startOffset;
+      $.CONSUME(K.from);
+      const table = $.SUBRULE(fromRules.relation);
+      const using = $.OPTION(() => {
+        $.CONSUME(K.using);
+        return $.SUBRULE(fromRules.fromList);
       });
-      const filter = this.OPTION1(() => this.SUBRULE(this.rowFilter));
-      const returning = this.OPTION2(() => this.SUBRULE(this.returning)) ?? [];
+      const filter = $.OPTION1(() => $.SUBRULE(fromRules.rowFilter));
+      const returning = $.OPTION2(() => $.SUBRULE(queryRules.returning)) ?? [];
       return {
         kind: 'delete',
         with: withClause,
@@ -369,124 +325,120 @@ export abstract class ChangeGrammar extends QueryGrammar {
         position,
       };
     },
-  );
 
-  protected readonly merge: Rule<Merge, [withClause: WithClause | undefined]> = this.RULE(
-    'merge',
-    (withClause: WithClause | undefined): Merge => {
-      const position = this.CONSUME(K.merge).startOffset;
-      this.CONSUME(K.into);
-      const table = this.SUBRULE(this.relation);
-      this.CONSUME(K.using);
-      const source = this.SUBRULE(this.fromItem);
-      this.CONSUME(K.on);
-      const on = this.SUBRULE(this.expr);
+    merge: (withClause: WithClause | undefined): Merge => {
+      const position = $.CONSUME(K.merge).startOffset;
+      $.CONSUME(K.into);
+      const table = $.SUBRULE(fromRules.relation);
+      $.CONSUME(K.using);
+      const source = $.SUBRULE(fromRules.fromItem);
+      $.CONSUME(K.on);
+      const on = $.SUBRULE(expressionRules.expr);
       const cases: MergeCase[] = [];
-      this.AT_LEAST_ONE(() => {
-        cases.push(this.SUBRULE(this.mergeCase));
+      $.AT_LEAST_ONE(() => {
+        cases.push($.SUBRULE(rules.mergeCase));
       });
       return { kind: 'merge', with: withClause, table, source, on, cases, position };
     },
-  );
 
-  protected readonly mergeCase: Rule<MergeCase> = this.RULE('mergeCase', (): MergeCase => {
-    this.CONSUME(K.when);
-    const isMatched = this.OPTION(() => this.CONSUME(K.not)) === undefined;
-    this.CONSUME(K.matched);
-    const condition = this.OPTION1(() => {
-      this.CONSUME(K.and);
-      return this.SUBRULE(this.expr);
-    });
-    this.CONSUME(K.then);
-    const action = this.OR<MergeAction>([
-      {
-        ALT: () => {
-          this.CONSUME(K.do);
-          this.CONSUME(K.nothing);
-          return { kind: 'nothing' };
+    mergeCase: (): MergeCase => {
+      $.CONSUME(K.when);
+      const isMatched = $.OPTION(() => $.CONSUME(K.not)) === undefined;
+      $.CONSUME(K.matched);
+      const condition = $.OPTION1(() => {
+        $.CONSUME(K.and);
+        return $.SUBRULE(expressionRules.expr);
+      });
+      $.CONSUME(K.then);
+      const action = $.OR<MergeAction>([
+        {
+          ALT: () => {
+            $.CONSUME(K.do);
+            $.CONSUME(K.nothing);
+            return { kind: 'nothing' };
+          },
         },
-      },
-      { GATE: () => isMatched, ALT: () => (this.CONSUME(K.delete), { kind: 'delete' }) },
-      {
-        GATE: () => isMatched,
-        ALT: () => {
-          this.CONSUME(K.update);
-          return { kind: 'update', set: this.SUBRULE(this.setClause) };
+        { GATE: () => isMatched, ALT: () => ($.CONSUME(K.delete), { kind: 'delete' }) },
+        {
+          GATE: () => isMatched,
+          ALT: () => {
+            $.CONSUME(K.update);
+            return { kind: 'update', set: $.SUBRULE(rules.setClause) };
+          },
         },
-      },
-      { GATE: () => !isMatched, ALT: () => this.SUBRULE(this.mergeInsert) },
-    ]);
-    return { isMatched, condition, action };
-  });
-
-  /** Parses the INSERT action of MERGE, which takes a single row of values and not a query. */
-  protected readonly mergeInsert: Rule<MergeAction> = this.RULE('mergeInsert', (): MergeAction => {
-    const position = this.CONSUME(K.insert).startOffset;
-    const isDefault = this.OPTION(() => {
-      this.CONSUME(K.default);
-      return this.CONSUME(K.values);
-    });
-    if (!this.RECORDING_PHASE && isDefault !== undefined) {
-      return { kind: 'insert', columns: [], overriding: undefined, source: undefined, position };
-    }
-    const columns = this.OPTION1(() => {
-      this.CONSUME(T.LeftParen);
-      const names = this.SUBRULE(this.insertColumns);
-      this.CONSUME(T.RightParen);
-      return names;
-    });
-    const overriding = this.OPTION2(() => this.SUBRULE(this.overriding));
-    const at = this.CONSUME1(K.values).startOffset;
-    this.CONSUME1(T.LeftParen);
-    const row = this.SUBRULE(this.expressionList);
-    this.CONSUME1(T.RightParen);
-    const source = queryOf({ kind: 'values', rows: [row], position: at });
-    return { kind: 'insert', columns: columns ?? [], overriding, source, position };
-  });
-
-  protected readonly truncate: Rule<Truncate> = this.RULE('truncate', (): Truncate => {
-    const position = this.CONSUME(K.truncate).startOffset;
-    this.OPTION(() => this.CONSUME(K.table));
-    const tables = this.SUBRULE(this.maintainedTables);
-    let restartIdentity = false;
-    this.OPTION1(() => {
-      restartIdentity = this.OR([
-        { ALT: () => (this.CONSUME(K.restart), true) },
-        { ALT: () => (this.CONSUME(K.continue), false) },
+        { GATE: () => !isMatched, ALT: () => $.SUBRULE(rules.mergeInsert) },
       ]);
-      this.CONSUME(K.identity);
-    });
-    const cascade = this.SUBRULE(this.dropBehavior);
-    return { kind: 'truncate', tables, restartIdentity, cascade, position };
-  });
+      return { isMatched, condition, action };
+    },
 
-  /** `[ONLY] a [*], b` */
-  protected readonly maintainedTables: Rule<Truncate['tables']> = this.RULE(
-    'maintainedTables',
-    (): Truncate['tables'] => {
+    /** Parses the INSERT action of MERGE, which takes a single row of values and not a query. */
+    mergeInsert: (): MergeAction => {
+      const position = $.CONSUME(K.insert).startOffset;
+      const isDefault = $.OPTION(() => {
+        $.CONSUME(K.default);
+        return $.CONSUME(K.values);
+      });
+      if (!$.RECORDING_PHASE && isDefault !== undefined) {
+        return { kind: 'insert', columns: [], overriding: undefined, source: undefined, position };
+      }
+      const columns = $.OPTION1(() => {
+        $.CONSUME(T.LeftParen);
+        const names = $.SUBRULE(rules.insertColumns);
+        $.CONSUME(T.RightParen);
+        return names;
+      });
+      const overriding = $.OPTION2(() => $.SUBRULE(rules.overriding));
+      const at = $.CONSUME1(K.values).startOffset;
+      $.CONSUME1(T.LeftParen);
+      const row = $.SUBRULE(expressionRules.expressionList);
+      $.CONSUME1(T.RightParen);
+      const source = queryOf({ kind: 'values', rows: [row], position: at });
+      return { kind: 'insert', columns: columns ?? [], overriding, source, position };
+    },
+
+    truncate: (): Truncate => {
+      const position = $.CONSUME(K.truncate).startOffset;
+      $.OPTION(() => $.CONSUME(K.table));
+      const tables = $.SUBRULE(rules.maintainedTables);
+      let restartIdentity = false;
+      $.OPTION1(() => {
+        restartIdentity = $.OR([
+          { ALT: () => ($.CONSUME(K.restart), true) },
+          { ALT: () => ($.CONSUME(K.continue), false) },
+        ]);
+        $.CONSUME(K.identity);
+      });
+      const cascade = $.SUBRULE(optionRules.dropBehavior);
+      return { kind: 'truncate', tables, restartIdentity, cascade, position };
+    },
+
+    /** `[ONLY] a [*], b` */
+    maintainedTables: (): Truncate['tables'] => {
       const tables: Truncate['tables'][number][] = [];
-      this.AT_LEAST_ONE_SEP({
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const only = this.OPTION(() => this.CONSUME(K.only)) !== undefined;
-          const name = this.SUBRULE(this.qualifiedName);
+          const only = $.OPTION(() => $.CONSUME(K.only)) !== undefined;
+          const name = $.SUBRULE(nameRules.qualifiedName);
           tables.push(only ? { ...name, only } : name);
-          this.OPTION1(() => this.CONSUME(T.Star));
+          $.OPTION1(() => $.CONSUME(T.Star));
         },
       });
       return tables;
     },
-  );
-
-  /** Parses an optional CASCADE or RESTRICT, and returns true for CASCADE. */
-  protected readonly dropBehavior: Rule<boolean> = this.RULE('dropBehavior', (): boolean => {
-    let cascade = false;
-    this.OPTION(() => {
-      cascade = this.OR([
-        { ALT: () => (this.CONSUME(K.cascade), true) },
-        { ALT: () => (this.CONSUME(K.restrict), false) },
-      ]);
-    });
-    return cascade;
   });
+
+  forwardRules.insert = rules.insert;
+  forwardRules.update = rules.update;
+  forwardRules.delete = rules.delete;
+  forwardRules.merge = rules.merge;
+  dispatch.addStatement(rules.truncate);
+  return rules;
+}
+
+function isParenthesizedQueryNext($: Parser): boolean {
+  let i = 2;
+  while ($.LA(i).tokenType === T.LeftParen) i++;
+  const type = $.LA(i).tokenType;
+  return type === K.select || type === K.values || type === K.with || type === K.table;
 }

@@ -1,61 +1,66 @@
 /** The grammar of ALTER NODE, ALTER CLUSTER and ALTER RANGE. */
 import type { Statement } from '../../ast/ast-statement.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
-import { CreateGrammar } from './create.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { optionGrammar } from './options.ts';
 
-export abstract class ClusterGrammar extends CreateGrammar {
-  /** NODE is matched by its text and is not a keyword, so it remains a valid identifier elsewhere. */
-  protected isNodeNext(): boolean {
-    return this.isNext(T.Identifier) && valueOf(this.LA(1)) === 'node';
-  }
+export function clusterGrammar($: Parser): void {
+  const dispatch = $.use(dispatchGrammar);
+  const optionRules = $.use(optionGrammar);
 
-  /** `ALTER NODE 4 DECOMMISSION [FOR REPLACEMENT]`, `ALTER NODE 4 RECOMMISSION` */
-  protected readonly alterNode: Rule<Statement, [position: number]> = this.RULE(
-    'alterNode',
-    (position: number): Statement => {
-      this.CONSUME(T.Identifier);
-      const nodeId = Number(this.CONSUME(T.IntegerLiteral).image);
-      const word = this.CONSUME1(T.Identifier);
+  const rules = $.rules({
+    /** `ALTER NODE 4 DECOMMISSION [FOR REPLACEMENT]`, `ALTER NODE 4 RECOMMISSION` */
+    alterNode: (position: number): Statement => {
+      $.CONSUME(T.Identifier);
+      const nodeId = Number($.CONSUME(T.IntegerLiteral).image);
+      const word = $.CONSUME1(T.Identifier);
       const isLeaving = valueOf(word) === 'decommission';
-      if (!this.RECORDING_PHASE && !isLeaving && valueOf(word) !== 'recommission') {
-        throw this.syntaxErrorAt(word);
+      if (!$.RECORDING_PHASE && !isLeaving && valueOf(word) !== 'recommission') {
+        throw $.syntaxErrorAt(word);
       }
-      const aim = this.OPTION({
+      const aim = $.OPTION({
         GATE: () => isLeaving,
-        DEF: () => (this.CONSUME(K.for), this.CONSUME2(T.Identifier)),
+        DEF: () => ($.CONSUME(K.for), $.CONSUME2(T.Identifier)),
       });
-      if (!this.RECORDING_PHASE && aim !== undefined && valueOf(aim) !== 'replacement') {
-        throw this.syntaxErrorAt(aim);
+      if (!$.RECORDING_PHASE && aim !== undefined && valueOf(aim) !== 'replacement') {
+        throw $.syntaxErrorAt(aim);
       }
       return { kind: 'alter node', nodeId, isLeaving, isReplaced: aim !== undefined, position };
     },
-  );
 
-  /** `ALTER CLUSTER SET (replicas = 5)` */
-  protected readonly alterCluster: Rule<Statement, [position: number]> = this.RULE(
-    'alterCluster',
-    (position: number): Statement => {
-      this.CONSUME(K.cluster);
-      this.CONSUME(K.set);
-      return { kind: 'alter cluster', parameters: this.SUBRULE(this.storageParameters), position };
+    /** `ALTER CLUSTER SET (replicas = 5)` */
+    alterCluster: (position: number): Statement => {
+      $.CONSUME(K.cluster);
+      $.CONSUME(K.set);
+      return {
+        kind: 'alter cluster',
+        parameters: $.SUBRULE(optionRules.storageParameters),
+        position,
+      };
     },
-  );
 
-  /** `ALTER RANGE 7 TRANSFER LEADER TO 2` */
-  protected readonly alterRange: Rule<Statement, [position: number]> = this.RULE(
-    'alterRange',
-    (position: number): Statement => {
-      this.CONSUME(K.range);
-      const rangeId = Number(this.CONSUME(T.IntegerLiteral).image);
-      const word = this.CONSUME(T.Identifier);
-      if (!this.RECORDING_PHASE && valueOf(word) !== 'transfer') throw this.syntaxErrorAt(word);
-      this.CONSUME(K.leader);
-      this.CONSUME(K.to);
-      const nodeId = Number(this.CONSUME1(T.IntegerLiteral).image);
+    /** `ALTER RANGE 7 TRANSFER LEADER TO 2` */
+    alterRange: (position: number): Statement => {
+      $.CONSUME(K.range);
+      const rangeId = Number($.CONSUME(T.IntegerLiteral).image);
+      const word = $.CONSUME(T.Identifier);
+      if (!$.RECORDING_PHASE && valueOf(word) !== 'transfer') throw $.syntaxErrorAt(word);
+      $.CONSUME(K.leader);
+      $.CONSUME(K.to);
+      const nodeId = Number($.CONSUME1(T.IntegerLiteral).image);
       return { kind: 'alter range transfer', rangeId, nodeId, position };
     },
-  );
+  });
+
+  dispatch.addAlter(rules.alterNode, () => isNodeNext($));
+  dispatch.addAlter(rules.alterCluster);
+  dispatch.addAlter(rules.alterRange);
+}
+
+/** NODE is matched by its text and is not a keyword, so it remains a valid identifier elsewhere. */
+function isNodeNext($: Parser): boolean {
+  return $.isNext(T.Identifier) && valueOf($.LA(1)) === 'node';
 }

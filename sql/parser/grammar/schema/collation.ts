@@ -1,58 +1,62 @@
-/** CREATE and ALTER COLLATION. */
+/** CREATE, ALTER and DROP COLLATION. */
 import type { CollationChange } from '../../ast/ast-schema.ts';
 import type { Statement } from '../../ast/ast-statement.ts';
-import { EnumGrammar } from './types.ts';
-import type { Rule } from '../parser.ts';
 import { K } from '../../lexer/tokens.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { nameGrammar } from '../names.ts';
+import type { Parser } from '../parser.ts';
+import { addDropOf } from './drop.ts';
+import { optionGrammar } from './options.ts';
 
-export abstract class CollationGrammar extends EnumGrammar {
-  protected readonly createCollation: Rule<Statement, [position: number]> = this.RULE(
-    'createCollation',
-    (position: number): Statement => {
-      this.CONSUME(K.collation);
-      const ifNotExists = this.SUBRULE(this.ifNotExists);
-      const name = this.SUBRULE(this.qualifiedName);
-      return this.OR<Statement>([
+export function collationGrammar($: Parser): void {
+  const dispatch = $.use(dispatchGrammar);
+  const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
+
+  const rules = $.rules({
+    createCollation: (position: number): Statement => {
+      $.CONSUME(K.collation);
+      const ifNotExists = $.SUBRULE(optionRules.ifNotExists);
+      const name = $.SUBRULE(nameRules.qualifiedName);
+      return $.OR<Statement>([
         {
           ALT: () => {
-            this.CONSUME(K.from);
-            const from = this.SUBRULE1(this.qualifiedName);
+            $.CONSUME(K.from);
+            const from = $.SUBRULE1(nameRules.qualifiedName);
             return { kind: 'create collation', name, ifNotExists, from, options: [], position };
           },
         },
         {
           ALT: () => {
-            const options = this.SUBRULE(this.storageParameters);
+            const options = $.SUBRULE(optionRules.storageParameters);
             const from = undefined;
             return { kind: 'create collation', name, ifNotExists, from, options, position };
           },
         },
       ]);
     },
-  );
 
-  protected readonly alterCollation: Rule<Statement, [position: number]> = this.RULE(
-    'alterCollation',
-    (position: number): Statement => {
-      this.CONSUME(K.collation);
-      const name = this.SUBRULE(this.qualifiedName);
-      const change = this.SUBRULE(this.collationChange);
+    alterCollation: (position: number): Statement => {
+      $.CONSUME(K.collation);
+      const name = $.SUBRULE(nameRules.qualifiedName);
+      const change = $.SUBRULE(rules.collationChange);
       return { kind: 'alter collation', name, change, position };
     },
-  );
 
-  protected readonly collationChange: Rule<CollationChange> = this.RULE(
-    'collationChange',
-    (): CollationChange =>
-      this.OR<CollationChange>([
+    collationChange: (): CollationChange =>
+      $.OR<CollationChange>([
         {
           ALT: () => {
-            this.CONSUME(K.refresh);
-            this.CONSUME(K.version);
+            $.CONSUME(K.refresh);
+            $.CONSUME(K.version);
             return { kind: 'refresh version' };
           },
         },
-        { ALT: () => this.SUBRULE(this.objectMove) },
+        { ALT: () => $.SUBRULE(optionRules.objectMove) },
       ]),
-  );
+  });
+
+  dispatch.addCreate(rules.createCollation);
+  dispatch.addAlter(rules.alterCollation);
+  addDropOf($, 'collation', K.collation);
 }

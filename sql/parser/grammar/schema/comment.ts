@@ -1,12 +1,12 @@
 /** The grammar of COMMENT ON. It recognizes every object type that PostgreSQL allows a comment on. */
-import type { TypeName } from '../../ast/ast.ts';
 import type { CommentTarget, Statement } from '../../ast/ast-statement.ts';
-import { CopyGrammar } from '../commands/copy.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
-import type { FunctionName } from '../../ast/ast-roles.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { signatureGrammar } from './signatures.ts';
 
 const WITH_ARGUMENTS: ReadonlySet<string> = new Set([
   'aggregate',
@@ -59,119 +59,70 @@ const OBJECT_TYPES: ReadonlySet<string> = new Set([
   'type',
   'view',
 ]);
-const ARGUMENT_MODES: ReadonlySet<string> = new Set(['in', 'out', 'inout', 'variadic']);
 
 const DERIVED: ReadonlySet<string> = new Set(['cast', 'operator']);
 
-export abstract class CommentGrammar extends CopyGrammar {
-  protected abstract readonly routineTarget: Rule<FunctionName, [word: string]>;
+export function commentGrammar($: Parser): void {
+  const dispatch = $.use(dispatchGrammar);
+  const nameRules = $.use(nameGrammar);
+  const signatureRules = $.use(signatureGrammar);
 
-  protected readonly comment: Rule<Statement> = this.RULE('comment', (): Statement => {
-    const position = this.CONSUME(K.comment).startOffset;
-    this.CONSUME(K.on);
-    const target = this.SUBRULE(this.commentTarget);
-    this.CONSUME(K.is);
-    const text = this.OR<string | undefined>([
-      { ALT: () => valueOf(this.CONSUME(T.StringLiteral)) },
-      { ALT: () => (this.CONSUME(K.null), undefined) },
-    ]);
-    return { kind: 'comment', ...target, text, position };
-  });
+  const rules = $.rules({
+    comment: (): Statement => {
+      const position = $.CONSUME(K.comment).startOffset;
+      $.CONSUME(K.on);
+      const target = $.SUBRULE(rules.commentTarget);
+      $.CONSUME(K.is);
+      const text = $.OR<string | undefined>([
+        { ALT: () => valueOf($.CONSUME(T.StringLiteral)) },
+        { ALT: () => ($.CONSUME(K.null), undefined) },
+      ]);
+      return { kind: 'comment', ...target, text, position };
+    },
 
-  protected readonly commentTarget: Rule<CommentTarget> = this.RULE(
-    'commentTarget',
-    (): CommentTarget => {
-      const first = this.LA(1);
-      let objectType = valueOf(this.CONSUME(T.ColumnLabel));
-      this.MANY({
-        GATE: () => isObjectTypePrefix(`${objectType} ${valueOf(this.LA(1))}`),
+    commentTarget: (): CommentTarget => {
+      const first = $.LA(1);
+      let objectType = valueOf($.CONSUME(T.ColumnLabel));
+      $.MANY({
+        GATE: () => isObjectTypePrefix(`${objectType} ${valueOf($.LA(1))}`),
         DEF: () => {
-          objectType += ` ${valueOf(this.CONSUME1(T.ColumnLabel))}`;
+          objectType += ` ${valueOf($.CONSUME1(T.ColumnLabel))}`;
         },
       });
-      if (!this.RECORDING_PHASE && !OBJECT_TYPES.has(objectType)) throw this.syntaxErrorAt(first);
-      const name = this.OPTION({
+      if (!$.RECORDING_PHASE && !OBJECT_TYPES.has(objectType)) throw $.syntaxErrorAt(first);
+      const name = $.OPTION({
         GATE: () => !WITH_SPECIAL_NAMES.has(objectType),
-        DEF: () => this.SUBRULE(this.dottedName),
+        DEF: () => $.SUBRULE(nameRules.dottedName),
       });
-      const on = this.OPTION1(() => {
-        this.CONSUME(K.on);
-        const isDomain = this.OPTION2({
-          GATE: () => objectType === 'constraint' && !this.isSecond(K.is) && !this.isSecond(T.Dot),
-          DEF: () => this.CONSUME(K.domain),
+      const on = $.OPTION1(() => {
+        $.CONSUME(K.on);
+        const isDomain = $.OPTION2({
+          GATE: () => objectType === 'constraint' && !$.isSecond(K.is) && !$.isSecond(T.Dot),
+          DEF: () => $.CONSUME(K.domain),
         });
         if (isDomain !== undefined) objectType = 'domain constraint';
-        return this.SUBRULE1(this.dottedName);
+        return $.SUBRULE1(nameRules.dottedName);
       });
-      const args = this.OPTION3({
+      const args = $.OPTION3({
         GATE: () => WITH_ARGUMENTS.has(objectType),
-        DEF: () => this.SUBRULE(this.argumentTypes),
+        DEF: () => $.SUBRULE(signatureRules.argumentTypes),
       });
-      const derived = this.OPTION4({
+      const derived = $.OPTION4({
         GATE: () => DERIVED.has(objectType),
-        DEF: () => this.SUBRULE(this.routineTarget, { ARGS: [objectType] }),
+        DEF: () => $.SUBRULE(signatureRules.routineTarget, { ARGS: [objectType] }),
       });
-      this.MANY1({
-        GATE: () => WITH_SPECIAL_NAMES.has(objectType) && !this.isNext(K.is),
-        DEF: () => this.CONSUME(T.AnyToken),
+      $.MANY1({
+        GATE: () => WITH_SPECIAL_NAMES.has(objectType) && !$.isNext(K.is),
+        DEF: () => $.CONSUME(T.AnyToken),
       });
-      if (derived === undefined || this.RECORDING_PHASE)
+      if (derived === undefined || $.RECORDING_PHASE)
         return { objectType, name: name ?? [], on, args };
       const parts = [derived.name.schema ?? [], derived.name.name].flat();
       return { objectType, name: parts, on, args: derived.args };
     },
-  );
+  });
 
-  /**
-   * Parses a list such as `(a integer, variadic text[])` into its types, or returns '*' for `(*)`. Parameter names and
-   * OUT parameters are dropped, because they do not identify the function.
-   */
-  protected readonly argumentTypes: Rule<readonly TypeName[] | '*'> = this.RULE(
-    'argumentTypes',
-    (): readonly TypeName[] | '*' => {
-      this.CONSUME(T.LeftParen);
-      const types: TypeName[] = [];
-      let isStar = false as boolean;
-      this.OR([
-        {
-          ALT: () => {
-            this.CONSUME(T.Star);
-            isStar = true;
-          },
-        },
-        {
-          ALT: () =>
-            this.MANY_SEP({
-              SEP: T.Comma,
-              DEF: () => {
-                const mode = this.OPTION({
-                  GATE: () => ARGUMENT_MODES.has(valueOf(this.LA(1))),
-                  DEF: () => this.CONSUME(T.ColumnLabel),
-                });
-                this.OPTION1({
-                  GATE: () => this.#isNameNext(),
-                  DEF: () => this.CONSUME1(T.ColumnLabel),
-                });
-                const type = this.SUBRULE(this.typeName);
-                if (mode === undefined || valueOf(mode) !== 'out') types.push(type);
-              },
-            }),
-        },
-      ]);
-      this.CONSUME(T.RightParen);
-      return isStar ? '*' : types;
-    },
-  );
-
-  /**
-   * Checks whether a parameter name precedes the type. Two consecutive words are a name and a type, unless the first is
-   * a type keyword or the second is ARRAY.
-   */
-  #isNameNext(): boolean {
-    const [first, second] = [this.LA(1).tokenType, this.LA(2).tokenType];
-    if (first.CATEGORIES?.includes(T.TypeKeyword) === true || second === K.array) return false;
-    return second === T.Identifier || second.CATEGORIES?.includes(T.ColumnLabel) === true;
-  }
+  dispatch.addStatement(rules.comment);
 }
 
 function isObjectTypePrefix(words: string): boolean {

@@ -1,176 +1,196 @@
-/** Grammar rules that several statements share: IF EXISTS, storage parameters, signed numbers and sequence options. */
-import type { SequenceOption, StorageParameter } from '../../ast/ast-schema.ts';
-import { ChangeGrammar } from '../queries/change.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
+/** Grammar rules that several statements share, such as IF EXISTS, CASCADE, RENAME TO and storage parameters. */
+import type { ObjectMove, SequenceOption, StorageParameter } from '../../ast/ast-schema.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
 import { quoteIdentifier } from '../../print/print.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
 
-export abstract class OptionGrammar extends ChangeGrammar {
-  protected readonly ifNotExists: Rule<boolean> = this.RULE('ifNotExists', (): boolean => {
-    let found = false;
-    this.OPTION({
-      GATE: () => this.isSecond(K.not),
-      DEF: () => {
-        this.CONSUME(K.if);
-        this.CONSUME(K.not);
-        this.CONSUME(K.exists);
-        found = true;
-      },
-    });
-    return found;
-  });
+export function optionGrammar($: Parser) {
+  const nameRules = $.use(nameGrammar);
 
-  protected readonly ifExists: Rule<boolean> = this.RULE('ifExists', (): boolean => {
-    let found = false;
-    this.OPTION({
-      GATE: () => this.isSecond(K.exists),
-      DEF: () => {
-        this.CONSUME(K.if);
-        this.CONSUME(K.exists);
-        found = true;
-      },
-    });
-    return found;
-  });
-
-  /** `(a = 1, b, toast.c = off)` */
-  protected readonly storageParameters: Rule<StorageParameter[]> = this.RULE(
-    'storageParameters',
-    (): StorageParameter[] => {
-      this.CONSUME(T.LeftParen);
-      const parameters: StorageParameter[] = [];
-      this.AT_LEAST_ONE_SEP({
-        SEP: T.Comma,
+  const rules = $.rules({
+    ifNotExists: (): boolean => {
+      let found = false;
+      $.OPTION({
+        GATE: () => $.isSecond(K.not),
         DEF: () => {
-          parameters.push(this.SUBRULE(this.storageParameter));
+          $.CONSUME(K.if);
+          $.CONSUME(K.not);
+          $.CONSUME(K.exists);
+          found = true;
         },
       });
-      this.CONSUME(T.RightParen);
+      return found;
+    },
+
+    ifExists: (): boolean => {
+      let found = false;
+      $.OPTION({
+        GATE: () => $.isSecond(K.exists),
+        DEF: () => {
+          $.CONSUME(K.if);
+          $.CONSUME(K.exists);
+          found = true;
+        },
+      });
+      return found;
+    },
+
+    /** `(a = 1, b, toast.c = off)` */
+    storageParameters: (): StorageParameter[] => {
+      $.CONSUME(T.LeftParen);
+      const parameters = $.commaSeparated(rules.storageParameter);
+      $.CONSUME(T.RightParen);
       return parameters;
     },
-  );
 
-  protected readonly storageParameter: Rule<StorageParameter> = this.RULE(
-    'storageParameter',
-    (): StorageParameter => {
-      const token = this.CONSUME(T.ColumnLabel);
+    storageParameter: (): StorageParameter => {
+      const token = $.CONSUME(T.ColumnLabel);
       let name = valueOf(token);
-      this.OPTION(() => {
-        this.CONSUME(T.Dot);
-        name += `.${valueOf(this.CONSUME1(T.ColumnLabel))}`;
+      $.OPTION(() => {
+        $.CONSUME(T.Dot);
+        name += `.${valueOf($.CONSUME1(T.ColumnLabel))}`;
       });
-      const value = this.OPTION1(() => {
-        this.CONSUME(T.Equals);
-        return this.SUBRULE(this.plainValue);
+      const value = $.OPTION1(() => {
+        $.CONSUME(T.Equals);
+        return $.SUBRULE(rules.plainValue);
       });
       return { name, value, position: token.startOffset };
     },
-  );
 
-  /** Parses a word, a string or a signed number, and returns it as text. */
-  protected readonly plainValue: Rule<string> = this.RULE('plainValue', (): string =>
-    this.OR([
-      { ALT: () => valueOf(this.CONSUME(T.ColumnLabel)) },
-      { ALT: () => valueOf(this.CONSUME(T.StringLiteral)) },
-      { ALT: () => this.SUBRULE(this.signedNumber) },
-    ]),
-  );
+    /** Parses a word, a string or a signed number, and returns it as text. */
+    plainValue: (): string =>
+      $.OR([
+        { ALT: () => valueOf($.CONSUME(T.ColumnLabel)) },
+        { ALT: () => valueOf($.CONSUME(T.StringLiteral)) },
+        { ALT: () => $.SUBRULE(rules.signedNumber) },
+      ]),
 
-  protected readonly signedNumber: Rule<string> = this.RULE('signedNumber', (): string => {
-    let sign = '';
-    this.OPTION(() => {
-      this.OR([
-        { ALT: () => this.CONSUME(T.Plus) },
-        {
-          ALT: () => {
-            this.CONSUME(T.Minus);
-            sign = '-';
+    signedNumber: (): string => {
+      let sign = '';
+      $.OPTION(() => {
+        $.OR([
+          { ALT: () => $.CONSUME(T.Plus) },
+          {
+            ALT: () => {
+              $.CONSUME(T.Minus);
+              sign = '-';
+            },
           },
-        },
+        ]);
+      });
+      const digits = $.OR1([
+        { ALT: () => valueOf($.CONSUME(T.IntegerLiteral)) },
+        { ALT: () => valueOf($.CONSUME(T.DecimalLiteral)) },
       ]);
-    });
-    const digits = this.OR1([
-      { ALT: () => valueOf(this.CONSUME(T.IntegerLiteral)) },
-      { ALT: () => valueOf(this.CONSUME(T.DecimalLiteral)) },
-    ]);
-    return sign + digits;
-  });
+      return sign + digits;
+    },
 
-  protected readonly sequenceOptions: Rule<SequenceOption[]> = this.RULE(
-    'sequenceOptions',
-    (): SequenceOption[] => {
+    sequenceOptions: (): SequenceOption[] => {
       const options: SequenceOption[] = [];
-      this.MANY(() => {
-        options.push(this.SUBRULE(this.sequenceOption));
+      $.MANY(() => {
+        options.push($.SUBRULE(rules.sequenceOption));
       });
       return options;
     },
-  );
 
-  protected readonly sequenceOption: Rule<SequenceOption> = this.RULE(
-    'sequenceOption',
-    (): SequenceOption => {
-      const position = this.here();
+    sequenceOption: (): SequenceOption => {
+      const position = $.here();
       let name = '';
       let value: string | undefined;
-      this.OR([
-        { ALT: () => (name = valueOf(this.CONSUME(K.cycle))) },
+      $.OR([
+        { ALT: () => (name = valueOf($.CONSUME(K.cycle))) },
         {
           ALT: () => {
-            const no = valueOf(this.CONSUME(K.no));
-            const word = this.OR1([
-              { ALT: () => this.CONSUME(K.minvalue) },
-              { ALT: () => this.CONSUME(K.maxvalue) },
-              { ALT: () => this.CONSUME1(K.cycle) },
+            const no = valueOf($.CONSUME(K.no));
+            const word = $.OR1([
+              { ALT: () => $.CONSUME(K.minvalue) },
+              { ALT: () => $.CONSUME(K.maxvalue) },
+              { ALT: () => $.CONSUME1(K.cycle) },
             ]);
             name = `${no} ${valueOf(word)}`;
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.sequence);
-            this.CONSUME(K.name);
+            $.CONSUME(K.sequence);
+            $.CONSUME(K.name);
             name = 'sequence name';
-            const parts = this.SUBRULE1(this.dottedName);
-            if (!this.RECORDING_PHASE) value = parts.map(quoteIdentifier).join('.');
+            const parts = $.SUBRULE1(nameRules.dottedName);
+            if (!$.RECORDING_PHASE) value = parts.map(quoteIdentifier).join('.');
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.owned);
-            this.CONSUME(K.by);
+            $.CONSUME(K.owned);
+            $.CONSUME(K.by);
             name = 'owned by';
-            const parts = this.SUBRULE(this.dottedName);
-            if (!this.RECORDING_PHASE) value = parts.map(quoteIdentifier).join('.');
+            const parts = $.SUBRULE(nameRules.dottedName);
+            if (!$.RECORDING_PHASE) value = parts.map(quoteIdentifier).join('.');
           },
         },
         {
           ALT: () => {
-            name = valueOf(this.SUBRULE(this.numericOptionWord));
-            this.OPTION(() =>
-              this.OR2([{ ALT: () => this.CONSUME(K.with) }, { ALT: () => this.CONSUME1(K.by) }]),
+            name = valueOf($.SUBRULE(rules.numericOptionWord));
+            $.OPTION(() =>
+              $.OR2([{ ALT: () => $.CONSUME(K.with) }, { ALT: () => $.CONSUME1(K.by) }]),
             );
-            value = this.OPTION1(() => this.SUBRULE(this.signedNumber));
-            if (value === undefined && name !== 'restart') throw this.syntaxErrorAt(this.LA(1));
+            value = $.OPTION1(() => $.SUBRULE(rules.signedNumber));
+            if (value === undefined && name !== 'restart') throw $.syntaxErrorAt($.LA(1));
           },
         },
       ]);
       return { name, value, position };
     },
-  );
 
-  protected readonly numericOptionWord: Rule<ReturnType<typeof this.LA>> = this.RULE(
-    'numericOptionWord',
-    (): ReturnType<typeof this.LA> =>
-      this.OR([
-        { ALT: () => this.CONSUME(K.start) },
-        { ALT: () => this.CONSUME(K.restart) },
-        { ALT: () => this.CONSUME(K.increment) },
-        { ALT: () => this.CONSUME(K.minvalue) },
-        { ALT: () => this.CONSUME(K.maxvalue) },
-        { ALT: () => this.CONSUME(K.cache) },
+    numericOptionWord: (): ReturnType<typeof $.LA> =>
+      $.OR([
+        { ALT: () => $.CONSUME(K.start) },
+        { ALT: () => $.CONSUME(K.restart) },
+        { ALT: () => $.CONSUME(K.increment) },
+        { ALT: () => $.CONSUME(K.minvalue) },
+        { ALT: () => $.CONSUME(K.maxvalue) },
+        { ALT: () => $.CONSUME(K.cache) },
       ]),
-  );
+
+    /** Parses an optional CASCADE or RESTRICT, and returns true for CASCADE. */
+    dropBehavior: (): boolean => {
+      let cascade = false;
+      $.OPTION(() => {
+        cascade = $.OR([
+          { ALT: () => ($.CONSUME(K.cascade), true) },
+          { ALT: () => ($.CONSUME(K.restrict), false) },
+        ]);
+      });
+      return cascade;
+    },
+
+    objectMove: (): ObjectMove =>
+      $.OR<ObjectMove>([
+        {
+          ALT: () => {
+            $.CONSUME(K.rename);
+            $.CONSUME(K.to);
+            return { kind: 'rename', name: $.SUBRULE(nameRules.identifier) };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.set);
+            $.CONSUME(K.schema);
+            return { kind: 'set schema', name: $.SUBRULE1(nameRules.identifier) };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.owner);
+            $.CONSUME1(K.to);
+            return { kind: 'owner to', name: $.SUBRULE(nameRules.roleName) };
+          },
+        },
+      ]),
+  });
+  return rules;
 }

@@ -1,5 +1,6 @@
 /** The grammar of column definitions and constraints in CREATE TABLE and ALTER TABLE. */
-import type { Expr, Identifier, QualifiedName, TypeName } from '../../ast/ast.ts';
+import type { IndexElement } from '../../ast/ast-change.ts';
+import { LIKE_OPTIONS } from '../../ast/ast-schema.ts';
 import type {
   CheckConstraint,
   ColumnConstraint,
@@ -12,14 +13,16 @@ import type {
   TableConstraint,
   UniqueConstraint,
 } from '../../ast/ast-schema.ts';
-import { OptionGrammar } from './options.ts';
-import { POWER } from '../expressions/expression.ts';
-import { LIKE_OPTIONS } from '../../ast/ast-schema.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
+import type { Expr, Identifier, QualifiedName, TypeName } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
-import type { IndexElement } from '../../ast/ast-change.ts';
+import { POWER, expressionGrammar } from '../expressions/expression.ts';
+import { typeNameGrammar } from '../expressions/type-names.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { changeGrammar } from '../queries/change.ts';
+import { optionGrammar } from './options.ts';
 
 interface Timing {
   readonly deferrable?: boolean;
@@ -42,79 +45,81 @@ export interface TableElements {
   readonly like: LikeClause[];
 }
 
-export abstract class TableGrammar extends OptionGrammar {
-  protected readonly tableElements: Rule<TableElements> = this.RULE(
-    'tableElements',
-    (): TableElements => {
+/**
+ * The DEFERRABLE and INITIALLY clauses seen so far for each column constraint, kept to detect conflicting clauses.
+ */
+const timings = new WeakMap<ColumnConstraint, Timing>();
+
+export function tableGrammar($: Parser) {
+  const changeRules = $.use(changeGrammar);
+  const expressionRules = $.use(expressionGrammar);
+  const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
+  const typeNameRules = $.use(typeNameGrammar);
+
+  const rules = $.rules({
+    tableElements: (): TableElements => {
       const elements: TableElements = { columns: [], constraints: [], like: [] };
-      this.CONSUME(T.LeftParen);
-      this.MANY_SEP({
+      $.CONSUME(T.LeftParen);
+      $.MANY_SEP({
         SEP: T.Comma,
         DEF: () => {
-          this.OR([
+          $.OR([
             {
-              GATE: () => this.isConstraintNext(),
-              ALT: () => elements.constraints.push(this.SUBRULE(this.tableConstraint)),
+              GATE: () => isConstraintNext($),
+              ALT: () => elements.constraints.push($.SUBRULE(rules.tableConstraint)),
             },
-            { ALT: () => elements.like.push(this.SUBRULE(this.likeElement)) },
-            { ALT: () => elements.columns.push(this.SUBRULE(this.columnDefinition)) },
+            { ALT: () => elements.like.push($.SUBRULE(rules.likeElement)) },
+            { ALT: () => elements.columns.push($.SUBRULE(rules.columnDefinition)) },
           ]);
         },
       });
-      this.CONSUME(T.RightParen);
+      $.CONSUME(T.RightParen);
       return elements;
     },
-  );
 
-  /** Distinguishes an EXCLUDE constraint from a column named `exclude`. */
-  protected isConstraintNext(): boolean {
-    return !this.isNext(K.exclude) || this.isSecond(K.using) || this.isSecond(T.LeftParen);
-  }
+    likeElement: (): LikeClause => {
+      const position = $.CONSUME(K.like).startOffset;
+      const source = $.SUBRULE(nameRules.qualifiedName);
+      let options: readonly LikeOption[] = [];
+      $.MANY(() => {
+        const isIncluded = $.OR([
+          { ALT: () => ($.CONSUME(K.including), true) },
+          { ALT: () => ($.CONSUME(K.excluding), false) },
+        ]);
+        const word = $.CONSUME(T.ColumnLabel);
+        const named = LIKE_OPTIONS.filter((option) => [option, 'all'].includes(valueOf(word)));
+        if (named.length === 0 && !$.RECORDING_PHASE) throw $.syntaxErrorAt(word);
+        const others = options.filter((option) => !named.includes(option));
+        options = isIncluded ? [...others, ...named] : others;
+      });
+      return { source, options, position };
+    },
 
-  protected readonly likeElement: Rule<LikeClause> = this.RULE('likeElement', (): LikeClause => {
-    const position = this.CONSUME(K.like).startOffset;
-    const source = this.SUBRULE(this.qualifiedName);
-    let options: readonly LikeOption[] = [];
-    this.MANY(() => {
-      const isIncluded = this.OR([
-        { ALT: () => (this.CONSUME(K.including), true) },
-        { ALT: () => (this.CONSUME(K.excluding), false) },
-      ]);
-      const word = this.CONSUME(T.ColumnLabel);
-      const named = LIKE_OPTIONS.filter((option) => [option, 'all'].includes(valueOf(word)));
-      if (named.length === 0 && !this.RECORDING_PHASE) throw this.syntaxErrorAt(word);
-      const others = options.filter((option) => !named.includes(option));
-      options = isIncluded ? [...others, ...named] : others;
-    });
-    return { source, options, position };
-  });
+    compression: (): string => {
+      $.CONSUME(K.compression);
+      return valueOf(
+        $.OR([{ ALT: () => $.CONSUME(K.default) }, { ALT: () => $.CONSUME(T.ColumnName) }]),
+      );
+    },
 
-  protected readonly compression: Rule<string> = this.RULE('compression', (): string => {
-    this.CONSUME(K.compression);
-    return valueOf(
-      this.OR([{ ALT: () => this.CONSUME(K.default) }, { ALT: () => this.CONSUME(T.ColumnName) }]),
-    );
-  });
-
-  protected readonly columnDefinition: Rule<ColumnDefinition> = this.RULE(
-    'columnDefinition',
-    (): ColumnDefinition => {
-      const column = this.SUBRULE(this.identifier);
-      const type = this.SUBRULE(this.typeName);
-      const compression = this.OPTION(() => this.SUBRULE(this.compression));
+    columnDefinition: (): ColumnDefinition => {
+      const column = $.SUBRULE(nameRules.identifier);
+      const type = $.SUBRULE(typeNameRules.typeName);
+      const compression = $.OPTION(() => $.SUBRULE(rules.compression));
       let collation: QualifiedName | undefined;
       const constraints: ColumnConstraint[] = [];
-      this.MANY(() => {
-        this.OR([
+      $.MANY(() => {
+        $.OR([
           {
             ALT: () => {
-              const { startOffset: position } = this.CONSUME(K.collate);
-              collation = { ...this.SUBRULE(this.qualifiedName), position };
+              const { startOffset: position } = $.CONSUME(K.collate);
+              collation = { ...$.SUBRULE(nameRules.qualifiedName), position };
             },
           },
           {
             ALT: () => {
-              this.SUBRULE(this.columnConstraint, { ARGS: [column, constraints] });
+              $.SUBRULE(rules.columnConstraint, { ARGS: [column, constraints] });
             },
           },
         ]);
@@ -122,146 +127,102 @@ export abstract class TableGrammar extends OptionGrammar {
       const { name, position } = column;
       return { name, type, collation, compression, constraints, position };
     },
-  );
 
-  protected readonly constraintName: Rule<string> = this.RULE('constraintName', (): string => {
-    this.CONSUME(K.constraint);
-    return this.SUBRULE(this.identifier).name;
-  });
+    constraintName: (): string => {
+      $.CONSUME(K.constraint);
+      return $.SUBRULE(nameRules.identifier).name;
+    },
 
-  /**
-   * Appends a column constraint to `constraints`. A clause such as DEFERRABLE modifies the previous constraint instead.
-   */
-  protected readonly columnConstraint: Rule<
-    void,
-    [column: Identifier, constraints: ColumnConstraint[]]
-  > = this.RULE('columnConstraint', (column: Identifier, constraints: ColumnConstraint[]): void => {
-    const position = this.here();
-    const name = this.OPTION(() => this.SUBRULE(this.constraintName));
-    const constraint = this.OR<ColumnConstraint | undefined>([
-      {
-        ALT: () => {
-          this.CONSUME(K.null);
-          return { kind: 'null constraint', name, position };
+    /**
+     * Appends a column constraint to `constraints`. A clause such as DEFERRABLE modifies the previous constraint
+     * instead.
+     */
+    columnConstraint: (column: Identifier, constraints: ColumnConstraint[]): void => {
+      const position = $.here();
+      const name = $.OPTION(() => $.SUBRULE(rules.constraintName));
+      const constraint = $.OR<ColumnConstraint | undefined>([
+        {
+          ALT: () => {
+            $.CONSUME(K.null);
+            return { kind: 'null constraint', name, position };
+          },
         },
-      },
-      { ALT: () => this.SUBRULE(this.notConstraint, { ARGS: [name, position, constraints] }) },
-      {
-        ALT: () => {
-          this.CONSUME(K.default);
-          const expr = this.SUBRULE(this.expression, { ARGS: [POWER.is, true] });
-          return { kind: 'column default', name, expr, position };
+        { ALT: () => $.SUBRULE(rules.notConstraint, { ARGS: [name, position, constraints] }) },
+        {
+          ALT: () => {
+            $.CONSUME(K.default);
+            const expr = $.SUBRULE(expressionRules.expression, { ARGS: [POWER.is, true] });
+            return { kind: 'column default', name, expr, position };
+          },
         },
-      },
-      { ALT: () => this.SUBRULE(this.checkConstraint, { ARGS: [name, position] }) },
-      { ALT: () => this.SUBRULE(this.keyConstraint, { ARGS: [name, position, column] }) },
-      {
-        ALT: () => {
-          return this.SUBRULE(this.references, { ARGS: [name, position, [column]] });
+        { ALT: () => $.SUBRULE(rules.checkConstraint, { ARGS: [name, position] }) },
+        { ALT: () => $.SUBRULE(rules.keyConstraint, { ARGS: [name, position, column] }) },
+        {
+          ALT: () => {
+            return $.SUBRULE(rules.references, { ARGS: [name, position, [column]] });
+          },
         },
-      },
-      { ALT: () => this.SUBRULE(this.generatedConstraint, { ARGS: [name, position] }) },
-      {
-        ALT: () => {
-          const deferrable = this.SUBRULE(this.timing);
-          this.#modify(constraints, deferrable);
-          return undefined;
+        { ALT: () => $.SUBRULE(rules.generatedConstraint, { ARGS: [name, position] }) },
+        {
+          ALT: () => {
+            const deferrable = $.SUBRULE(rules.timing);
+            applyTiming($, constraints, deferrable);
+            return undefined;
+          },
         },
-      },
-    ]);
-    if (constraint !== undefined && !this.RECORDING_PHASE) constraints.push(constraint);
-  });
+      ]);
+      if (constraint !== undefined && !$.RECORDING_PHASE) constraints.push(constraint);
+    },
 
-  /** Parses NOT NULL, or NOT DEFERRABLE, which modifies the previous constraint. */
-  protected readonly notConstraint: Rule<
-    ColumnConstraint | undefined,
-    [name: string | undefined, position: number, constraints: ColumnConstraint[]]
-  > = this.RULE(
-    'notConstraint',
-    (
+    /** Parses NOT NULL, or NOT DEFERRABLE, which modifies the previous constraint. */
+    notConstraint: (
       name: string | undefined,
       position: number,
       constraints: ColumnConstraint[],
     ): ColumnConstraint | undefined => {
-      this.CONSUME(K.not);
-      return this.OR<ColumnConstraint | undefined>([
+      $.CONSUME(K.not);
+      return $.OR<ColumnConstraint | undefined>([
         {
           ALT: () => {
-            this.CONSUME(K.null);
+            $.CONSUME(K.null);
             return { kind: 'not null', name, position };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.deferrable);
-            this.#modify(constraints, { deferrable: false });
+            $.CONSUME(K.deferrable);
+            applyTiming($, constraints, { deferrable: false });
             return undefined;
           },
         },
       ]);
     },
-  );
 
-  #modify(constraints: ColumnConstraint[], timing: Timing): void {
-    if (this.RECORDING_PHASE) return;
-    const last = constraints.at(-1);
-    if (last?.kind !== 'unique' && last?.kind !== 'foreign key') {
-      throw this.errorAt(this.LA(0).startOffset, 'misplaced DEFERRABLE clause');
-    }
-    const said = this.#timings.get(last) ?? {};
-    const changed = { ...last, ...timing };
-    this.#timings.set(changed, this.#combined(said, timing));
-    constraints[constraints.length - 1] = changed;
-  }
-
-  /**
-   * The DEFERRABLE and INITIALLY clauses seen so far for each column constraint, kept to detect conflicting clauses.
-   */
-  readonly #timings = new WeakMap<ColumnConstraint, Timing>();
-
-  #combined(before: Timing, next: Timing): Timing {
-    const all = { ...before, ...next };
-    const keys = ['deferrable', 'initiallyDeferred'] as const;
-    if (this.RECORDING_PHASE || keys.every((key) => (before[key] ?? all[key]) === all[key]))
-      return all;
-    const message =
-      all.initiallyDeferred === true && before.initiallyDeferred !== false
-        ? 'constraint declared INITIALLY DEFERRED must be DEFERRABLE'
-        : 'conflicting constraint properties';
-    throw this.errorAt(this.LA(0).startOffset, message);
-  }
-
-  /** DEFERRABLE, INITIALLY DEFERRED, INITIALLY IMMEDIATE */
-  protected readonly timing: Rule<Timing> = this.RULE('timing', (): Timing =>
-    this.OR<Timing>([
-      { ALT: () => (this.CONSUME(K.deferrable), { deferrable: true }) },
-      {
-        ALT: () => {
-          this.CONSUME(K.initially);
-          return this.OR1<Timing>([
-            { ALT: () => (this.CONSUME(K.immediate), { initiallyDeferred: false }) },
-            {
-              ALT: () => (this.CONSUME(K.deferred), { deferrable: true, initiallyDeferred: true }),
-            },
-          ]);
+    /** DEFERRABLE, INITIALLY DEFERRED, INITIALLY IMMEDIATE */
+    timing: (): Timing =>
+      $.OR<Timing>([
+        { ALT: () => ($.CONSUME(K.deferrable), { deferrable: true }) },
+        {
+          ALT: () => {
+            $.CONSUME(K.initially);
+            return $.OR1<Timing>([
+              { ALT: () => ($.CONSUME(K.immediate), { initiallyDeferred: false }) },
+              {
+                ALT: () => ($.CONSUME(K.deferred), { deferrable: true, initiallyDeferred: true }),
+              },
+            ]);
+          },
         },
-      },
-    ]),
-  );
+      ]),
 
-  protected readonly checkConstraint: Rule<
-    CheckConstraint,
-    [name: string | undefined, position: number]
-  > = this.RULE(
-    'checkConstraint',
-    (name: string | undefined, position: number): CheckConstraint => {
-      this.CONSUME(K.check);
-      this.CONSUME(T.LeftParen);
-      const expr = this.SUBRULE(this.expr);
-      this.CONSUME(T.RightParen);
-      const noInherit = this.OPTION(() => {
-        this.CONSUME(K.no);
-        this.CONSUME(K.inherit);
+    checkConstraint: (name: string | undefined, position: number): CheckConstraint => {
+      $.CONSUME(K.check);
+      $.CONSUME(T.LeftParen);
+      const expr = $.SUBRULE(expressionRules.expr);
+      $.CONSUME(T.RightParen);
+      const noInherit = $.OPTION(() => {
+        $.CONSUME(K.no);
+        $.CONSUME(K.inherit);
         return true;
       });
       return {
@@ -273,18 +234,16 @@ export abstract class TableGrammar extends OptionGrammar {
         position,
       };
     },
-  );
 
-  /** Parses UNIQUE or PRIMARY KEY as a column constraint. */
-  protected readonly keyConstraint: Rule<
-    UniqueConstraint,
-    [name: string | undefined, position: number, column: Identifier]
-  > = this.RULE(
-    'keyConstraint',
-    (name: string | undefined, position: number, column: Identifier): UniqueConstraint => {
-      const isPrimaryKey = this.SUBRULE(this.keyWord);
-      const nullsNotDistinct = this.SUBRULE(this.nullsDistinct);
-      const parameters = this.SUBRULE(this.indexParameters);
+    /** Parses UNIQUE or PRIMARY KEY as a column constraint. */
+    keyConstraint: (
+      name: string | undefined,
+      position: number,
+      column: Identifier,
+    ): UniqueConstraint => {
+      const isPrimaryKey = $.SUBRULE(rules.keyWord);
+      const nullsNotDistinct = $.SUBRULE(rules.nullsDistinct);
+      const parameters = $.SUBRULE(rules.indexParameters);
       return {
         kind: 'unique',
         name,
@@ -299,73 +258,63 @@ export abstract class TableGrammar extends OptionGrammar {
         position,
       };
     },
-  );
 
-  /** Returns true for PRIMARY KEY and false for UNIQUE. */
-  protected readonly keyWord: Rule<boolean> = this.RULE('keyWord', (): boolean =>
-    this.OR([
-      { ALT: () => (this.CONSUME(K.unique), false) },
-      {
-        ALT: () => {
-          this.CONSUME(K.primary);
-          this.CONSUME(K.key);
-          return true;
+    /** Returns true for PRIMARY KEY and false for UNIQUE. */
+    keyWord: (): boolean =>
+      $.OR([
+        { ALT: () => ($.CONSUME(K.unique), false) },
+        {
+          ALT: () => {
+            $.CONSUME(K.primary);
+            $.CONSUME(K.key);
+            return true;
+          },
         },
-      },
-    ]),
-  );
+      ]),
 
-  protected readonly nullsDistinct: Rule<boolean> = this.RULE('nullsDistinct', (): boolean => {
-    let notDistinct = false;
-    this.OPTION(() => {
-      this.CONSUME(K.nulls);
-      notDistinct = this.OPTION1(() => this.CONSUME(K.not)) !== undefined;
-      this.CONSUME(K.distinct);
-    });
-    return notDistinct;
-  });
-
-  /** `WITH (...) USING INDEX TABLESPACE t` */
-  protected readonly indexParameters: Rule<IndexParameters> = this.RULE(
-    'indexParameters',
-    (): IndexParameters => {
-      const storage = this.OPTION(() => {
-        this.CONSUME(K.with);
-        return this.SUBRULE(this.storageParameters);
+    nullsDistinct: (): boolean => {
+      let notDistinct = false;
+      $.OPTION(() => {
+        $.CONSUME(K.nulls);
+        notDistinct = $.OPTION1(() => $.CONSUME(K.not)) !== undefined;
+        $.CONSUME(K.distinct);
       });
-      const tablespace = this.OPTION1(() => {
-        this.CONSUME(K.using);
-        this.CONSUME(K.index);
-        this.CONSUME(K.tablespace);
-        return this.SUBRULE(this.identifier).name;
+      return notDistinct;
+    },
+
+    /** `WITH (...) USING INDEX TABLESPACE t` */
+    indexParameters: (): IndexParameters => {
+      const storage = $.OPTION(() => {
+        $.CONSUME(K.with);
+        return $.SUBRULE(optionRules.storageParameters);
+      });
+      const tablespace = $.OPTION1(() => {
+        $.CONSUME(K.using);
+        $.CONSUME(K.index);
+        $.CONSUME(K.tablespace);
+        return $.SUBRULE(nameRules.identifier).name;
       });
       return { storage: storage ?? [], tablespace };
     },
-  );
 
-  protected readonly references: Rule<
-    ForeignKeyConstraint,
-    [name: string | undefined, position: number, columns: readonly Identifier[]]
-  > = this.RULE(
-    'references',
-    (
+    references: (
       name: string | undefined,
       position: number,
       columns: readonly Identifier[],
     ): ForeignKeyConstraint => {
-      this.CONSUME(K.references);
-      const table = this.SUBRULE(this.qualifiedName);
-      const referenced = this.OPTION(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
+      $.CONSUME(K.references);
+      const table = $.SUBRULE(nameRules.qualifiedName);
+      const referenced = $.OPTION(() => $.SUBRULE(nameRules.parenthesizedNames)) ?? [];
       const match =
-        this.OPTION1(() => {
-          const at = this.CONSUME(K.match).startOffset;
-          return this.OR<ForeignKeyConstraint['match']>([
-            { ALT: () => (this.CONSUME(K.simple), 'simple') },
-            { ALT: () => (this.CONSUME(K.full), 'full') },
+        $.OPTION1(() => {
+          const at = $.CONSUME(K.match).startOffset;
+          return $.OR<ForeignKeyConstraint['match']>([
+            { ALT: () => ($.CONSUME(K.simple), 'simple') },
+            { ALT: () => ($.CONSUME(K.full), 'full') },
             {
               ALT: () => {
-                this.CONSUME(K.partial);
-                this.refuseAs(at, 'MATCH PARTIAL not yet implemented');
+                $.CONSUME(K.partial);
+                $.refuseAs(at, 'MATCH PARTIAL not yet implemented');
                 return 'full';
               },
             },
@@ -374,85 +323,78 @@ export abstract class TableGrammar extends OptionGrammar {
       let onDelete: ReferentialAction = 'no action';
       let onUpdate: ReferentialAction = 'no action';
       let setColumns: readonly Identifier[] = [];
-      this.MANY(() => {
-        const at = this.CONSUME(K.on).startOffset;
-        const isDelete = this.OR1([
-          { ALT: () => (this.CONSUME(K.delete), true) },
-          { ALT: () => (this.CONSUME(K.update), false) },
+      $.MANY(() => {
+        const at = $.CONSUME(K.on).startOffset;
+        const isDelete = $.OR1([
+          { ALT: () => ($.CONSUME(K.delete), true) },
+          { ALT: () => ($.CONSUME(K.update), false) },
         ]);
-        const { action, columns: set } = this.SUBRULE(this.referentialAction);
+        const { action, columns: set } = $.SUBRULE(rules.referentialAction);
         if (isDelete) [onDelete, setColumns] = [action, set];
         else onUpdate = action;
-        if (!isDelete && set.length > 0) this.refuseAs(at, onlyOnDelete(action));
+        if (!isDelete && set.length > 0) $.refuseAs(at, onlyOnDelete(action));
       });
       const timing = { deferrable: false, initiallyDeferred: false, notValid: false };
       const rest = { match, onDelete, onUpdate, setColumns, ...timing, position };
       return { kind: 'foreign key', name, columns, table, referenced, ...rest };
     },
-  );
 
-  protected readonly referentialAction: Rule<{
-    action: ReferentialAction;
-    columns: readonly Identifier[];
-  }> = this.RULE('referentialAction', () => {
-    let columns: readonly Identifier[] = [];
-    const action = this.OR<ReferentialAction>([
-      {
-        ALT: () => {
-          this.CONSUME(K.no);
-          this.CONSUME(K.action);
-          return 'no action';
-        },
-      },
-      { ALT: () => (this.CONSUME(K.restrict), 'restrict') },
-      { ALT: () => (this.CONSUME(K.cascade), 'cascade') },
-      {
-        ALT: () => {
-          this.CONSUME(K.set);
-          const isNull = this.OR1([
-            { ALT: () => (this.CONSUME(K.null), true) },
-            { ALT: () => (this.CONSUME(K.default), false) },
-          ]);
-          columns = this.OPTION(() => this.SUBRULE(this.parenthesizedNames)) ?? [];
-          return isNull ? 'set null' : 'set default';
-        },
-      },
-    ]);
-    return { action, columns };
-  });
-
-  /** Returns true for ALWAYS and false for BY DEFAULT. */
-  protected readonly identityKind: Rule<boolean> = this.RULE('identityKind', (): boolean =>
-    this.OR([
-      { ALT: () => (this.CONSUME(K.always), true) },
-      {
-        ALT: () => {
-          this.CONSUME(K.by);
-          this.CONSUME(K.default);
-          return false;
-        },
-      },
-    ]),
-  );
-
-  /** GENERATED ... AS IDENTITY, or AS (expr) STORED. */
-  protected readonly generatedConstraint: Rule<
-    ColumnConstraint,
-    [name: string | undefined, position: number]
-  > = this.RULE(
-    'generatedConstraint',
-    (name: string | undefined, position: number): ColumnConstraint => {
-      this.CONSUME(K.generated);
-      const always = this.SUBRULE(this.identityKind);
-      this.CONSUME(K.as);
-      return this.OR1<ColumnConstraint>([
+    referentialAction: (): {
+      action: ReferentialAction;
+      columns: readonly Identifier[];
+    } => {
+      let columns: readonly Identifier[] = [];
+      const action = $.OR<ReferentialAction>([
         {
           ALT: () => {
-            this.CONSUME(K.identity);
-            const options = this.OPTION(() => {
-              this.CONSUME(T.LeftParen);
-              const list = this.SUBRULE(this.sequenceOptions);
-              this.CONSUME(T.RightParen);
+            $.CONSUME(K.no);
+            $.CONSUME(K.action);
+            return 'no action';
+          },
+        },
+        { ALT: () => ($.CONSUME(K.restrict), 'restrict') },
+        { ALT: () => ($.CONSUME(K.cascade), 'cascade') },
+        {
+          ALT: () => {
+            $.CONSUME(K.set);
+            const isNull = $.OR1([
+              { ALT: () => ($.CONSUME(K.null), true) },
+              { ALT: () => ($.CONSUME(K.default), false) },
+            ]);
+            columns = $.OPTION(() => $.SUBRULE(nameRules.parenthesizedNames)) ?? [];
+            return isNull ? 'set null' : 'set default';
+          },
+        },
+      ]);
+      return { action, columns };
+    },
+
+    /** Returns true for ALWAYS and false for BY DEFAULT. */
+    identityKind: (): boolean =>
+      $.OR([
+        { ALT: () => ($.CONSUME(K.always), true) },
+        {
+          ALT: () => {
+            $.CONSUME(K.by);
+            $.CONSUME(K.default);
+            return false;
+          },
+        },
+      ]),
+
+    /** GENERATED ... AS IDENTITY, or AS (expr) STORED. */
+    generatedConstraint: (name: string | undefined, position: number): ColumnConstraint => {
+      $.CONSUME(K.generated);
+      const always = $.SUBRULE(rules.identityKind);
+      $.CONSUME(K.as);
+      return $.OR1<ColumnConstraint>([
+        {
+          ALT: () => {
+            $.CONSUME(K.identity);
+            const options = $.OPTION(() => {
+              $.CONSUME(T.LeftParen);
+              const list = $.SUBRULE(optionRules.sequenceOptions);
+              $.CONSUME(T.RightParen);
               return list;
             });
             return { kind: 'identity', name, always, options: options ?? [], position };
@@ -460,45 +402,42 @@ export abstract class TableGrammar extends OptionGrammar {
         },
         {
           ALT: () => {
-            const at = this.CONSUME1(T.LeftParen).startOffset;
-            if (!always && !this.RECORDING_PHASE) {
+            const at = $.CONSUME1(T.LeftParen).startOffset;
+            if (!always && !$.RECORDING_PHASE) {
               const message = 'for a generated column, GENERATED ALWAYS must be specified';
-              throw this.errorAt(at, message);
+              throw $.errorAt(at, message);
             }
-            const expr: Expr = this.SUBRULE(this.expr);
-            this.CONSUME1(T.RightParen);
-            this.CONSUME(K.stored);
+            const expr: Expr = $.SUBRULE(expressionRules.expr);
+            $.CONSUME1(T.RightParen);
+            $.CONSUME(K.stored);
             return { kind: 'generated', name, expr, position };
           },
         },
       ]);
     },
-  );
 
-  protected readonly tableConstraint: Rule<TableConstraint> = this.RULE(
-    'tableConstraint',
-    (): TableConstraint => {
-      const position = this.here();
-      const name = this.OPTION(() => this.SUBRULE(this.constraintName));
-      const constraint = this.OR<TableConstraint>([
-        { ALT: () => this.SUBRULE(this.checkConstraint, { ARGS: [name, position] }) },
-        { ALT: () => this.SUBRULE(this.tableKey, { ARGS: [name, position] }) },
+    tableConstraint: (): TableConstraint => {
+      const position = $.here();
+      const name = $.OPTION(() => $.SUBRULE(rules.constraintName));
+      const constraint = $.OR<TableConstraint>([
+        { ALT: () => $.SUBRULE(rules.checkConstraint, { ARGS: [name, position] }) },
+        { ALT: () => $.SUBRULE(rules.tableKey, { ARGS: [name, position] }) },
         {
           ALT: () => {
-            this.CONSUME(K.foreign);
-            this.CONSUME(K.key);
-            const columns = this.SUBRULE(this.parenthesizedNames);
-            return this.SUBRULE(this.references, { ARGS: [name, position, columns] });
+            $.CONSUME(K.foreign);
+            $.CONSUME(K.key);
+            const columns = $.SUBRULE(nameRules.parenthesizedNames);
+            return $.SUBRULE(rules.references, { ARGS: [name, position, columns] });
           },
         },
-        { ALT: () => this.SUBRULE(this.excludeConstraint, { ARGS: [name, position] }) },
+        { ALT: () => $.SUBRULE(rules.excludeConstraint, { ARGS: [name, position] }) },
       ]);
-      const at = this.here();
-      const attributes = this.SUBRULE(this.attributes);
-      const misfit = this.RECORDING_PHASE
+      const at = $.here();
+      const attributes = $.SUBRULE(rules.attributes);
+      const misfit = $.RECORDING_PHASE
         ? undefined
         : invalidAttributeMessage(constraint, attributes);
-      if (misfit !== undefined) this.refuseAs(at, misfit);
+      if (misfit !== undefined) $.refuseAs(at, misfit);
       if (constraint.kind === 'check') {
         const { notValid, noInherit } = attributes;
         return { ...constraint, notValid, noInherit: constraint.noInherit || noInherit };
@@ -508,41 +447,35 @@ export abstract class TableGrammar extends OptionGrammar {
         ? { ...constraint, deferrable, initiallyDeferred }
         : { ...constraint, deferrable, initiallyDeferred, notValid };
     },
-  );
 
-  protected readonly excludeConstraint: Rule<
-    TableConstraint,
-    [name: string | undefined, position: number]
-  > = this.RULE(
-    'excludeConstraint',
-    (name: string | undefined, position: number): TableConstraint => {
-      this.CONSUME(K.exclude);
-      const method = this.OPTION(() => {
-        this.CONSUME(K.using);
-        return this.SUBRULE(this.identifier).name;
+    excludeConstraint: (name: string | undefined, position: number): TableConstraint => {
+      $.CONSUME(K.exclude);
+      const method = $.OPTION(() => {
+        $.CONSUME(K.using);
+        return $.SUBRULE(nameRules.identifier).name;
       });
       const elements: IndexElement[] = [];
       const operators: string[] = [];
-      this.CONSUME(T.LeftParen);
-      this.AT_LEAST_ONE_SEP({
+      $.CONSUME(T.LeftParen);
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          elements.push(this.SUBRULE(this.indexElement));
-          this.CONSUME(K.with);
-          this.OR([
-            { ALT: () => operators.push(this.SUBRULE(this.operatorName).symbol) },
-            { ALT: () => operators.push(valueOf(this.CONSUME(T.InfixOperator))) },
+          elements.push($.SUBRULE(changeRules.indexElement));
+          $.CONSUME(K.with);
+          $.OR([
+            { ALT: () => operators.push($.SUBRULE(expressionRules.operatorName).symbol) },
+            { ALT: () => operators.push(valueOf($.CONSUME(T.InfixOperator))) },
           ]);
         },
       });
-      this.CONSUME(T.RightParen);
-      const include = this.OPTION1(() => this.SUBRULE(this.includeClause)) ?? [];
-      const parameters = this.SUBRULE(this.indexParameters);
-      const where = this.OPTION2(() => {
-        this.CONSUME(K.where);
-        this.CONSUME1(T.LeftParen);
-        const condition: Expr = this.SUBRULE(this.expr);
-        this.CONSUME1(T.RightParen);
+      $.CONSUME(T.RightParen);
+      const include = $.OPTION1(() => $.SUBRULE(rules.includeClause)) ?? [];
+      const parameters = $.SUBRULE(rules.indexParameters);
+      const where = $.OPTION2(() => {
+        $.CONSUME(K.where);
+        $.CONSUME1(T.LeftParen);
+        const condition: Expr = $.SUBRULE(expressionRules.expr);
+        $.CONSUME1(T.RightParen);
         return condition;
       });
       const index = {
@@ -562,125 +495,145 @@ export abstract class TableGrammar extends OptionGrammar {
         position,
       };
     },
-  );
 
-  protected readonly attributes: Rule<Attributes> = this.RULE('attributes', (): Attributes => {
-    const attributes = noAttributes();
-    let timing: Timing = {};
-    this.MANY(() => {
-      this.OR<unknown>([
-        { ALT: () => (timing = this.#combined(timing, this.SUBRULE(this.timing))) },
+    attributes: (): Attributes => {
+      const attributes = noAttributes();
+      let timing: Timing = {};
+      $.MANY(() => {
+        $.OR<unknown>([
+          { ALT: () => (timing = combineTimings($, timing, $.SUBRULE(rules.timing))) },
+          {
+            ALT: () => {
+              $.CONSUME(K.no);
+              $.CONSUME(K.inherit);
+              attributes.noInherit = true;
+            },
+          },
+          {
+            ALT: () => {
+              $.CONSUME(K.not);
+              $.OR1([
+                {
+                  ALT: () => {
+                    $.CONSUME(K.deferrable);
+                    timing = combineTimings($, timing, { deferrable: false });
+                  },
+                },
+                {
+                  ALT: () => {
+                    $.CONSUME(K.valid);
+                    attributes.notValid = true;
+                  },
+                },
+              ]);
+            },
+          },
+        ]);
+      });
+      return { ...attributes, ...timing };
+    },
+
+    /** Parses UNIQUE or PRIMARY KEY as a table constraint. */
+    tableKey: (name: string | undefined, position: number): UniqueConstraint => {
+      const isPrimaryKey = $.SUBRULE(rules.keyWord);
+      const nullsNotDistinct = $.SUBRULE(rules.nullsDistinct);
+      let columns: readonly Identifier[] = [];
+      let include: readonly Identifier[] = [];
+      let parameters: IndexParameters = { storage: [] };
+      let usingIndex: string | undefined;
+      $.OR([
         {
           ALT: () => {
-            this.CONSUME(K.no);
-            this.CONSUME(K.inherit);
-            attributes.noInherit = true;
+            $.CONSUME(K.using);
+            $.CONSUME(K.index);
+            usingIndex = $.SUBRULE(nameRules.identifier).name;
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.not);
-            this.OR1([
-              {
-                ALT: () => {
-                  this.CONSUME(K.deferrable);
-                  timing = this.#combined(timing, { deferrable: false });
-                },
-              },
-              {
-                ALT: () => {
-                  this.CONSUME(K.valid);
-                  attributes.notValid = true;
-                },
-              },
-            ]);
+            columns = $.SUBRULE(nameRules.parenthesizedNames);
+            include = $.OPTION(() => $.SUBRULE(rules.includeClause)) ?? [];
+            parameters = $.SUBRULE(rules.indexParameters);
           },
         },
       ]);
-    });
-    return { ...attributes, ...timing };
-  });
-
-  /** Parses UNIQUE or PRIMARY KEY as a table constraint. */
-  protected readonly tableKey: Rule<
-    UniqueConstraint,
-    [name: string | undefined, position: number]
-  > = this.RULE('tableKey', (name: string | undefined, position: number): UniqueConstraint => {
-    const isPrimaryKey = this.SUBRULE(this.keyWord);
-    const nullsNotDistinct = this.SUBRULE(this.nullsDistinct);
-    let columns: readonly Identifier[] = [];
-    let include: readonly Identifier[] = [];
-    let parameters: IndexParameters = { storage: [] };
-    let usingIndex: string | undefined;
-    this.OR([
-      {
-        ALT: () => {
-          this.CONSUME(K.using);
-          this.CONSUME(K.index);
-          usingIndex = this.SUBRULE(this.identifier).name;
-        },
-      },
-      {
-        ALT: () => {
-          columns = this.SUBRULE(this.parenthesizedNames);
-          include = this.OPTION(() => this.SUBRULE(this.includeClause)) ?? [];
-          parameters = this.SUBRULE(this.indexParameters);
-        },
-      },
-    ]);
-    return {
-      kind: 'unique',
-      name,
-      isPrimaryKey,
-      columns,
-      include,
-      nullsNotDistinct,
-      usingIndex,
-      ...parameters,
-      deferrable: false,
-      initiallyDeferred: false,
-      position,
-    };
-  });
-
-  protected readonly includeClause: Rule<Identifier[]> = this.RULE(
-    'includeClause',
-    (): Identifier[] => {
-      this.CONSUME(K.include);
-      return this.SUBRULE(this.parenthesizedNames);
+      return {
+        kind: 'unique',
+        name,
+        isPrimaryKey,
+        columns,
+        include,
+        nullsNotDistinct,
+        usingIndex,
+        ...parameters,
+        deferrable: false,
+        initiallyDeferred: false,
+        position,
+      };
     },
-  );
 
-  protected readonly onCommit: Rule<CreateTable['onCommit']> = this.RULE(
-    'onCommit',
-    (): CreateTable['onCommit'] => {
-      this.CONSUME(K.on);
-      this.CONSUME(K.commit);
-      return this.OR<CreateTable['onCommit']>([
-        { ALT: () => (this.CONSUME(K.drop), 'drop') },
+    includeClause: (): Identifier[] => {
+      $.CONSUME(K.include);
+      return $.SUBRULE(nameRules.parenthesizedNames);
+    },
+
+    onCommit: (): CreateTable['onCommit'] => {
+      $.CONSUME(K.on);
+      $.CONSUME(K.commit);
+      return $.OR<CreateTable['onCommit']>([
+        { ALT: () => ($.CONSUME(K.drop), 'drop') },
         {
           ALT: () => {
-            this.CONSUME(K.preserve);
-            this.CONSUME(K.rows);
+            $.CONSUME(K.preserve);
+            $.CONSUME(K.rows);
             return 'preserve rows';
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.delete);
-            this.CONSUME1(K.rows);
+            $.CONSUME(K.delete);
+            $.CONSUME1(K.rows);
             return 'delete rows';
           },
         },
       ]);
     },
-  );
 
-  /** `AS type` of a sequence. */
-  protected readonly asType: Rule<TypeName> = this.RULE('asType', (): TypeName => {
-    this.CONSUME(K.as);
-    return this.SUBRULE(this.typeName);
+    /** `AS type` of a sequence. */
+    asType: (): TypeName => {
+      $.CONSUME(K.as);
+      return $.SUBRULE(typeNameRules.typeName);
+    },
   });
+  return rules;
+}
+
+/** Distinguishes an EXCLUDE constraint from a column named `exclude`. */
+export function isConstraintNext($: Parser): boolean {
+  return !$.isNext(K.exclude) || $.isSecond(K.using) || $.isSecond(T.LeftParen);
+}
+
+function applyTiming($: Parser, constraints: ColumnConstraint[], timing: Timing): void {
+  if ($.RECORDING_PHASE) return;
+  const last = constraints.at(-1);
+  if (last?.kind !== 'unique' && last?.kind !== 'foreign key') {
+    throw $.errorAt($.LA(0).startOffset, 'misplaced DEFERRABLE clause');
+  }
+  const said = timings.get(last) ?? {};
+  const changed = { ...last, ...timing };
+  timings.set(changed, combineTimings($, said, timing));
+  constraints[constraints.length - 1] = changed;
+}
+
+function combineTimings($: Parser, before: Timing, next: Timing): Timing {
+  const all = { ...before, ...next };
+  const keys = ['deferrable', 'initiallyDeferred'] as const;
+  if ($.RECORDING_PHASE || keys.every((key) => (before[key] ?? all[key]) === all[key])) return all;
+  const message =
+    all.initiallyDeferred === true && before.initiallyDeferred !== false
+      ? 'constraint declared INITIALLY DEFERRED must be DEFERRABLE'
+      : 'conflicting constraint properties';
+  throw $.errorAt($.LA(0).startOffset, message);
 }
 
 function onlyOnDelete(action: ReferentialAction): string {

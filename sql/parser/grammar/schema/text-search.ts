@@ -1,44 +1,43 @@
-/** CREATE and ALTER TEXT SEARCH CONFIGURATION and DICTIONARY. */
+/** CREATE, ALTER and DROP TEXT SEARCH CONFIGURATION and DICTIONARY. */
 import type {
   MappingChange,
   SearchObjectType,
   SearchOption,
   TextSearchStatement,
 } from '../../ast/ast-search.ts';
+import type { Statement } from '../../ast/ast-statement.ts';
 import type { Identifier, QualifiedName } from '../../ast/ast.ts';
-import type { Rule } from '../parser.ts';
-import { valueOf } from '../parser.ts';
-import { CollationGrammar } from './collation.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { dispatchGrammar } from '../dispatch.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { dropGrammar } from './drop.ts';
+import { optionGrammar } from './options.ts';
 
 const NO_MAPPING = { tokens: undefined, replaced: undefined, dictionaries: [], ifExists: false };
 
-export abstract class SearchGrammar extends CollationGrammar {
-  /** Checks for TEXT SEARCH CONFIGURATION or DICTIONARY. Text search parsers and templates are not supported. */
-  protected isSearchObjectNext(): boolean {
-    const { tokenType } = this.LA(3);
-    return this.isNext(K.text) && (tokenType === K.configuration || tokenType === K.dictionary);
-  }
+export function textSearchGrammar($: Parser): void {
+  const dispatch = $.use(dispatchGrammar);
+  const dropRules = $.use(dropGrammar);
+  const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
 
-  protected readonly searchObjectType: Rule<SearchObjectType> = this.RULE(
-    'searchObjectType',
-    (): SearchObjectType => {
-      this.CONSUME(K.text);
-      this.CONSUME(K.search);
-      return this.OR<SearchObjectType>([
-        { ALT: () => (this.CONSUME(K.configuration), 'text search configuration') },
-        { ALT: () => (this.CONSUME(K.dictionary), 'text search dictionary') },
+  const rules = $.rules({
+    searchObjectType: (): SearchObjectType => {
+      $.CONSUME(K.text);
+      $.CONSUME(K.search);
+      return $.OR<SearchObjectType>([
+        { ALT: () => ($.CONSUME(K.configuration), 'text search configuration') },
+        { ALT: () => ($.CONSUME(K.dictionary), 'text search dictionary') },
       ]);
     },
-  );
 
-  protected readonly createSearchObject: Rule<TextSearchStatement, [position: number]> = this.RULE(
-    'createSearchObject',
-    (position: number): TextSearchStatement => {
-      const objectType = this.SUBRULE(this.searchObjectType);
-      const name = this.SUBRULE(this.qualifiedName);
-      const options = this.SUBRULE(this.searchOptions);
+    createSearchObject: (position: number): TextSearchStatement => {
+      const objectType = $.SUBRULE(rules.searchObjectType);
+      const name = $.SUBRULE(nameRules.qualifiedName);
+      const options = $.SUBRULE(rules.searchOptions);
       return {
         kind: 'text search',
         objectType,
@@ -47,126 +46,118 @@ export abstract class SearchGrammar extends CollationGrammar {
         position,
       };
     },
-  );
 
-  protected readonly alterSearchObject: Rule<TextSearchStatement, [position: number]> = this.RULE(
-    'alterSearchObject',
-    (position: number): TextSearchStatement => {
-      const objectType = this.SUBRULE(this.searchObjectType);
-      const name = this.SUBRULE(this.qualifiedName);
-      const action = this.OR<TextSearchStatement['action']>([
+    alterSearchObject: (position: number): TextSearchStatement => {
+      const objectType = $.SUBRULE(rules.searchObjectType);
+      const name = $.SUBRULE(nameRules.qualifiedName);
+      const action = $.OR<TextSearchStatement['action']>([
         {
           GATE: () => objectType === 'text search dictionary',
-          ALT: () => ({ kind: 'options', options: this.SUBRULE(this.searchOptions) }),
+          ALT: () => ({ kind: 'options', options: $.SUBRULE(rules.searchOptions) }),
         },
         {
           GATE: () => objectType === 'text search configuration',
-          ALT: () => this.SUBRULE(this.mappingChange),
+          ALT: () => $.SUBRULE(rules.mappingChange),
         },
-        { ALT: () => this.SUBRULE(this.objectMove) },
+        { ALT: () => $.SUBRULE(optionRules.objectMove) },
       ]);
       return { kind: 'text search', objectType, name, action, position };
     },
-  );
 
-  protected readonly searchOptions: Rule<SearchOption[]> = this.RULE(
-    'searchOptions',
-    (): SearchOption[] => {
-      this.CONSUME(T.LeftParen);
+    dropSearchObject: (position: number): Statement => {
+      const objectType = $.SUBRULE(rules.searchObjectType);
+      return $.SUBRULE(dropRules.dropObjects, { ARGS: [objectType, position] });
+    },
+
+    searchOptions: (): SearchOption[] => {
+      $.CONSUME(T.LeftParen);
       const options: SearchOption[] = [];
-      this.AT_LEAST_ONE_SEP({
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const name = valueOf(this.CONSUME(T.ColumnLabel));
-          const value = this.OPTION(() => {
-            this.CONSUME(T.Equals);
-            return this.SUBRULE(this.searchValue);
+          const name = valueOf($.CONSUME(T.ColumnLabel));
+          const value = $.OPTION(() => {
+            $.CONSUME(T.Equals);
+            return $.SUBRULE(rules.searchValue);
           });
           options.push({ name, value });
         },
       });
-      this.CONSUME(T.RightParen);
+      $.CONSUME(T.RightParen);
       return options;
     },
-  );
 
-  protected readonly searchValue: Rule<QualifiedName> = this.RULE(
-    'searchValue',
-    (): QualifiedName => {
-      const position = this.here();
-      const first = this.SUBRULE(this.plainValue);
-      const second = this.OPTION(() => {
-        this.CONSUME(T.Dot);
-        return valueOf(this.CONSUME(T.ColumnLabel));
+    searchValue: (): QualifiedName => {
+      const position = $.here();
+      const first = $.SUBRULE(optionRules.plainValue);
+      const second = $.OPTION(() => {
+        $.CONSUME(T.Dot);
+        return valueOf($.CONSUME(T.ColumnLabel));
       });
       return { catalog: undefined, schema: second && first, name: second ?? first, position };
     },
-  );
 
-  protected readonly mappingChange: Rule<MappingChange> = this.RULE(
-    'mappingChange',
-    (): MappingChange =>
-      this.OR<MappingChange>([
+    mappingChange: (): MappingChange =>
+      $.OR<MappingChange>([
         {
           ALT: () => {
-            this.CONSUME(K.drop);
-            this.CONSUME(K.mapping);
-            const ifExists = this.SUBRULE(this.ifExists);
-            const tokens = this.SUBRULE(this.mappedTokens);
+            $.CONSUME(K.drop);
+            $.CONSUME(K.mapping);
+            const ifExists = $.SUBRULE(optionRules.ifExists);
+            const tokens = $.SUBRULE(rules.mappedTokens);
             return { ...NO_MAPPING, kind: 'drop mapping', tokens, ifExists };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.add);
-            this.CONSUME1(K.mapping);
-            const tokens = this.SUBRULE1(this.mappedTokens);
-            this.CONSUME(K.with);
-            const dictionaries = this.SUBRULE(this.qualifiedNameList);
+            $.CONSUME(K.add);
+            $.CONSUME1(K.mapping);
+            const tokens = $.SUBRULE1(rules.mappedTokens);
+            $.CONSUME(K.with);
+            const dictionaries = $.SUBRULE(nameRules.qualifiedNameList);
             return { ...NO_MAPPING, kind: 'add mapping', tokens, dictionaries };
           },
         },
-        { ALT: () => this.SUBRULE(this.alterMapping) },
+        { ALT: () => $.SUBRULE(rules.alterMapping) },
       ]),
-  );
 
-  protected readonly alterMapping: Rule<MappingChange> = this.RULE(
-    'alterMapping',
-    (): MappingChange => {
-      this.CONSUME(K.alter);
-      this.CONSUME(K.mapping);
-      const tokens = this.OPTION(() => this.SUBRULE(this.mappedTokens));
+    alterMapping: (): MappingChange => {
+      $.CONSUME(K.alter);
+      $.CONSUME(K.mapping);
+      const tokens = $.OPTION(() => $.SUBRULE(rules.mappedTokens));
       const change = { ...NO_MAPPING, kind: 'alter mapping', tokens } as const;
-      return this.OR<MappingChange>([
+      return $.OR<MappingChange>([
         {
           GATE: () => tokens !== undefined,
           ALT: () => {
-            this.CONSUME(K.with);
-            return { ...change, dictionaries: this.SUBRULE(this.qualifiedNameList) };
+            $.CONSUME(K.with);
+            return { ...change, dictionaries: $.SUBRULE(nameRules.qualifiedNameList) };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.replace);
-            const replaced = this.SUBRULE(this.qualifiedName);
-            this.CONSUME1(K.with);
-            return { ...change, replaced, dictionaries: [this.SUBRULE1(this.qualifiedName)] };
+            $.CONSUME(K.replace);
+            const replaced = $.SUBRULE(nameRules.qualifiedName);
+            $.CONSUME1(K.with);
+            return { ...change, replaced, dictionaries: [$.SUBRULE1(nameRules.qualifiedName)] };
           },
         },
       ]);
     },
-  );
 
-  protected readonly mappedTokens: Rule<Identifier[]> = this.RULE(
-    'mappedTokens',
-    (): Identifier[] => {
-      this.CONSUME(K.for);
-      const tokens: Identifier[] = [];
-      this.AT_LEAST_ONE_SEP({
-        SEP: T.Comma,
-        DEF: () => tokens.push(this.SUBRULE(this.identifier)),
-      });
-      return tokens;
+    mappedTokens: (): Identifier[] => {
+      $.CONSUME(K.for);
+      return $.commaSeparated(nameRules.identifier);
     },
-  );
+  });
+
+  dispatch.addCreate(rules.createSearchObject, () => isSearchObjectNext($));
+  dispatch.addAlter(rules.alterSearchObject, () => isSearchObjectNext($));
+  dispatch.addDrop(rules.dropSearchObject, () => isSearchObjectNext($));
+}
+
+/** Checks for TEXT SEARCH CONFIGURATION or DICTIONARY. Text search parsers and templates are not supported. */
+function isSearchObjectNext($: Parser): boolean {
+  const { tokenType } = $.LA(3);
+  return $.isNext(K.text) && (tokenType === K.configuration || tokenType === K.dictionary);
 }

@@ -1,49 +1,59 @@
 /** CREATE, ALTER and DROP TRIGGER. */
-import type { Identifier } from '../../ast/ast.ts';
 import type { CreateTrigger, TriggerEvent, TriggerTiming } from '../../ast/ast-routine.ts';
 import type { Statement } from '../../ast/ast-statement.ts';
-import { valueOf } from '../parser.ts';
-import type { Rule } from '../parser.ts';
-import { RoleGrammar } from './roles.ts';
+import type { Identifier } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { dispatchGrammar, isPermanent } from '../dispatch.ts';
+import { expressionGrammar } from '../expressions/expression.ts';
+import { nameGrammar } from '../names.ts';
+import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { optionGrammar } from './options.ts';
+import { tableGrammar } from './table.ts';
 
-export abstract class TriggerGrammar extends RoleGrammar {
-  protected readonly createTrigger: Rule<Statement, [position: number, orReplace: boolean]> =
-    this.RULE('createTrigger', (position: number, orReplace: boolean): Statement => {
-      const isConstraint = this.OPTION(() => this.CONSUME(K.constraint)) !== undefined;
-      this.CONSUME(K.trigger);
-      const { name } = this.SUBRULE(this.identifier);
-      if (isConstraint) this.#expectNext(K.after);
-      const timing = this.SUBRULE(this.triggerTiming);
-      const { events, columns } = this.SUBRULE(this.triggerEvents);
-      this.CONSUME(K.on);
-      const table = this.SUBRULE(this.qualifiedName);
-      const constraint = this.OPTION1({
+export function triggerGrammar($: Parser): void {
+  const dispatch = $.use(dispatchGrammar);
+  const expressionRules = $.use(expressionGrammar);
+  const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
+  const tableRules = $.use(tableGrammar);
+
+  const rules = $.rules({
+    createTrigger: (position: number, orReplace: boolean): Statement => {
+      const isConstraint = $.OPTION(() => $.CONSUME(K.constraint)) !== undefined;
+      $.CONSUME(K.trigger);
+      const { name } = $.SUBRULE(nameRules.identifier);
+      if (isConstraint) expectNext($, K.after);
+      const timing = $.SUBRULE(rules.triggerTiming);
+      const { events, columns } = $.SUBRULE(rules.triggerEvents);
+      $.CONSUME(K.on);
+      const table = $.SUBRULE(nameRules.qualifiedName);
+      const constraint = $.OPTION1({
         GATE: () => isConstraint,
-        DEF: () => this.SUBRULE(this.triggerConstraint),
+        DEF: () => $.SUBRULE(rules.triggerConstraint),
       });
-      const transitions = this.OPTION2({
+      const transitions = $.OPTION2({
         GATE: () => !isConstraint,
-        DEF: () => this.SUBRULE(this.transitionTables),
+        DEF: () => $.SUBRULE(rules.transitionTables),
       });
-      if (isConstraint) this.#expectNext(K.for);
-      const isForEachRow = this.OPTION3(() => {
-        this.CONSUME(K.for);
-        this.OPTION4(() => this.CONSUME(K.each));
-        if (isConstraint) this.#expectNext(K.row);
-        return this.OR([
-          { ALT: () => (this.CONSUME(K.row), true) },
-          { ALT: () => (this.CONSUME(K.statement), false) },
+      if (isConstraint) expectNext($, K.for);
+      const isForEachRow = $.OPTION3(() => {
+        $.CONSUME(K.for);
+        $.OPTION4(() => $.CONSUME(K.each));
+        if (isConstraint) expectNext($, K.row);
+        return $.OR([
+          { ALT: () => ($.CONSUME(K.row), true) },
+          { ALT: () => ($.CONSUME(K.statement), false) },
         ]);
       });
-      const when = this.OPTION5(() => {
-        this.CONSUME(K.when);
-        return this.SUBRULE(this.policyCondition);
+      const when = $.OPTION5(() => {
+        $.CONSUME(K.when);
+        return $.SUBRULE(expressionRules.parenthesizedCondition);
       });
-      this.CONSUME(K.execute);
-      this.OR1([{ ALT: () => this.CONSUME(K.function) }, { ALT: () => this.CONSUME(K.procedure) }]);
-      const routine = this.SUBRULE1(this.qualifiedName);
+      $.CONSUME(K.execute);
+      $.OR1([{ ALT: () => $.CONSUME(K.function) }, { ALT: () => $.CONSUME(K.procedure) }]);
+      const routine = $.SUBRULE1(nameRules.qualifiedName);
       return {
         kind: 'create trigger',
         orReplace,
@@ -57,136 +67,125 @@ export abstract class TriggerGrammar extends RoleGrammar {
         isForEachRow: isForEachRow ?? false,
         when,
         routine,
-        args: this.SUBRULE(this.triggerArguments),
+        args: $.SUBRULE(rules.triggerArguments),
         position,
       };
-    });
+    },
 
-  #expectNext(type: typeof K.after): void {
-    if (!this.RECORDING_PHASE && !this.isNext(type)) throw this.syntaxErrorAt(this.LA(1));
-  }
+    triggerTiming: (): TriggerTiming =>
+      $.OR<TriggerTiming>([
+        { ALT: () => ($.CONSUME(K.before), 'before') },
+        { ALT: () => ($.CONSUME(K.after), 'after') },
+        { ALT: () => ($.CONSUME(K.instead), $.CONSUME(K.of), 'instead of') },
+      ]),
 
-  protected readonly triggerTiming: Rule<TriggerTiming> = this.RULE('triggerTiming', () =>
-    this.OR<TriggerTiming>([
-      { ALT: () => (this.CONSUME(K.before), 'before') },
-      { ALT: () => (this.CONSUME(K.after), 'after') },
-      { ALT: () => (this.CONSUME(K.instead), this.CONSUME(K.of), 'instead of') },
-    ]),
-  );
-
-  protected readonly triggerEvents: Rule<Pick<CreateTrigger, 'events' | 'columns'>> = this.RULE(
-    'triggerEvents',
-    () => {
+    triggerEvents: (): Pick<CreateTrigger, 'events' | 'columns'> => {
       const events: TriggerEvent[] = [];
       let columns: readonly Identifier[] = [];
-      this.AT_LEAST_ONE_SEP({
+      $.AT_LEAST_ONE_SEP({
         SEP: K.or,
         DEF: () => {
-          const start = this.here();
-          const event = this.OR<TriggerEvent>([
-            { ALT: () => (this.CONSUME(K.insert), 'insert') },
-            { ALT: () => (this.CONSUME(K.update), 'update') },
-            { ALT: () => (this.CONSUME(K.delete), 'delete') },
-            { ALT: () => (this.CONSUME(K.truncate), 'truncate') },
+          const start = $.here();
+          const event = $.OR<TriggerEvent>([
+            { ALT: () => ($.CONSUME(K.insert), 'insert') },
+            { ALT: () => ($.CONSUME(K.update), 'update') },
+            { ALT: () => ($.CONSUME(K.delete), 'delete') },
+            { ALT: () => ($.CONSUME(K.truncate), 'truncate') },
           ]);
-          this.OPTION({
+          $.OPTION({
             GATE: () => event === 'update',
             DEF: () => {
-              this.CONSUME(K.of);
-              columns = this.SUBRULE(this.identifierList);
+              $.CONSUME(K.of);
+              columns = $.SUBRULE(nameRules.identifierList);
             },
           });
-          if (!this.RECORDING_PHASE && events.includes(event)) {
-            throw this.errorAt(start, `duplicate trigger events specified at or near "${event}"`);
+          if (!$.RECORDING_PHASE && events.includes(event)) {
+            throw $.errorAt(start, `duplicate trigger events specified at or near "${event}"`);
           }
           events.push(event);
         },
       });
       return { events, columns };
     },
-  );
 
-  protected readonly triggerConstraint: Rule<CreateTrigger['constraint']> = this.RULE(
-    'triggerConstraint',
-    () => {
-      this.OPTION(() => {
-        this.CONSUME(K.from);
-        this.SUBRULE(this.qualifiedName);
+    triggerConstraint: (): CreateTrigger['constraint'] => {
+      $.OPTION(() => {
+        $.CONSUME(K.from);
+        $.SUBRULE(nameRules.qualifiedName);
       });
-      const { deferrable, initiallyDeferred: isDeferred } = this.SUBRULE(this.attributes);
+      const { deferrable, initiallyDeferred: isDeferred } = $.SUBRULE(tableRules.attributes);
       return { isDeferrable: deferrable || isDeferred, isDeferred };
     },
-  );
 
-  protected readonly transitionTables: Rule<CreateTrigger['transitions']> = this.RULE(
-    'transitionTables',
-    () => {
+    transitionTables: (): CreateTrigger['transitions'] => {
       const tables: CreateTrigger['transitions'][number][] = [];
-      this.CONSUME(K.referencing);
-      this.AT_LEAST_ONE(() => {
-        const isNew = this.OR([
-          { ALT: () => (this.CONSUME(K.new), true) },
-          { ALT: () => (this.CONSUME(K.old), false) },
+      $.CONSUME(K.referencing);
+      $.AT_LEAST_ONE(() => {
+        const isNew = $.OR([
+          { ALT: () => ($.CONSUME(K.new), true) },
+          { ALT: () => ($.CONSUME(K.old), false) },
         ]);
-        if (this.isNext(K.row)) {
-          this.refuse(
-            this.here(),
+        if ($.isNext(K.row)) {
+          $.refuse(
+            $.here(),
             'ROW variable naming in the REFERENCING clause',
             'Use OLD TABLE or NEW TABLE for naming transition tables.',
           );
         }
-        this.CONSUME(K.table);
-        this.OPTION(() => this.CONSUME(K.as));
-        tables.push({ isNew, name: this.SUBRULE(this.identifier).name });
+        $.CONSUME(K.table);
+        $.OPTION(() => $.CONSUME(K.as));
+        tables.push({ isNew, name: $.SUBRULE(nameRules.identifier).name });
       });
       return tables;
     },
-  );
 
-  protected readonly triggerArguments: Rule<string[]> = this.RULE('triggerArguments', () => {
-    const args: string[] = [];
-    this.CONSUME(T.LeftParen);
-    this.MANY_SEP({
-      SEP: T.Comma,
-      DEF: () => {
-        const token = this.OR([
-          { ALT: () => this.CONSUME(T.StringLiteral) },
-          { ALT: () => this.CONSUME(T.IntegerLiteral) },
-          { ALT: () => this.CONSUME(T.DecimalLiteral) },
-          { ALT: () => this.CONSUME(T.ColumnLabel) },
-        ]);
-        args.push(valueOf(token));
-      },
-    });
-    this.CONSUME(T.RightParen);
-    return args;
-  });
+    triggerArguments: (): string[] => {
+      const args: string[] = [];
+      $.CONSUME(T.LeftParen);
+      $.MANY_SEP({
+        SEP: T.Comma,
+        DEF: () => {
+          const token = $.OR([
+            { ALT: () => $.CONSUME(T.StringLiteral) },
+            { ALT: () => $.CONSUME(T.IntegerLiteral) },
+            { ALT: () => $.CONSUME(T.DecimalLiteral) },
+            { ALT: () => $.CONSUME(T.ColumnLabel) },
+          ]);
+          args.push(valueOf(token));
+        },
+      });
+      $.CONSUME(T.RightParen);
+      return args;
+    },
 
-  protected readonly renameTrigger: Rule<Statement, [position: number]> = this.RULE(
-    'renameTrigger',
-    (position: number): Statement => {
-      this.CONSUME(K.trigger);
-      const { name } = this.SUBRULE(this.identifier);
-      this.CONSUME(K.on);
-      const table = this.SUBRULE(this.qualifiedName);
-      this.CONSUME(K.rename);
-      this.CONSUME(K.to);
-      const newName = this.SUBRULE1(this.identifier).name;
+    renameTrigger: (position: number): Statement => {
+      $.CONSUME(K.trigger);
+      const { name } = $.SUBRULE(nameRules.identifier);
+      $.CONSUME(K.on);
+      const table = $.SUBRULE(nameRules.qualifiedName);
+      $.CONSUME(K.rename);
+      $.CONSUME(K.to);
+      const newName = $.SUBRULE1(nameRules.identifier).name;
       return { kind: 'alter trigger', name, table, newName, position };
     },
-  );
 
-  protected readonly dropTrigger: Rule<Statement, [position: number]> = this.RULE(
-    'dropTrigger',
-    (position: number): Statement => {
-      this.CONSUME(K.trigger);
-      const ifExists = this.SUBRULE(this.ifExists);
-      const { name } = this.SUBRULE(this.identifier);
-      this.CONSUME(K.on);
-      const table = this.SUBRULE(this.qualifiedName);
+    dropTrigger: (position: number): Statement => {
+      $.CONSUME(K.trigger);
+      const ifExists = $.SUBRULE(optionRules.ifExists);
+      const { name } = $.SUBRULE(nameRules.identifier);
+      $.CONSUME(K.on);
+      const table = $.SUBRULE(nameRules.qualifiedName);
       // CASCADE and RESTRICT are ignored, because no object depends on a trigger.
-      this.SUBRULE(this.dropBehavior);
+      $.SUBRULE(optionRules.dropBehavior);
       return { kind: 'drop trigger', ifExists, name, table, position };
     },
-  );
+  });
+
+  dispatch.addCreate(rules.createTrigger, isPermanent);
+  dispatch.addAlter(rules.renameTrigger);
+  dispatch.addDrop(rules.dropTrigger);
+}
+
+function expectNext($: Parser, type: typeof K.after): void {
+  if (!$.RECORDING_PHASE && !$.isNext(type)) throw $.syntaxErrorAt($.LA(1));
 }

@@ -9,228 +9,208 @@ import type {
   WrittenDomain,
 } from '../../ast/ast-types.ts';
 import type { QualifiedName } from '../../ast/ast.ts';
-import type { Rule } from '../parser.ts';
-import { PartitionGrammar } from './partition.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
+import { expressionGrammar } from '../expressions/expression.ts';
+import { typeNameGrammar } from '../expressions/type-names.ts';
+import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
+import type { Parser } from '../parser.ts';
+import { optionGrammar } from './options.ts';
+import { tableGrammar } from './table.ts';
 
-export abstract class UserTypeGrammar extends PartitionGrammar {
-  protected readonly collateClause: Rule<QualifiedName> = this.RULE(
-    'collateClause',
-    (): QualifiedName => {
-      const { startOffset: position } = this.CONSUME(K.collate);
-      return { ...this.SUBRULE(this.qualifiedName), position };
+export function userTypeGrammar($: Parser) {
+  const expressionRules = $.use(expressionGrammar);
+  const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
+  const tableRules = $.use(tableGrammar);
+  const typeNameRules = $.use(typeNameGrammar);
+
+  const rules = $.rules({
+    collateClause: (): QualifiedName => {
+      const { startOffset: position } = $.CONSUME(K.collate);
+      return { ...$.SUBRULE(nameRules.qualifiedName), position };
     },
-  );
 
-  protected readonly collatedTypeName: Rule<CollatedTypeName> = this.RULE(
-    'collatedTypeName',
-    (): CollatedTypeName => {
-      const type = this.SUBRULE(this.typeName);
-      return { type, collation: this.OPTION(() => this.SUBRULE(this.collateClause)) };
+    collatedTypeName: (): CollatedTypeName => {
+      const type = $.SUBRULE(typeNameRules.typeName);
+      return { type, collation: $.OPTION(() => $.SUBRULE(rules.collateClause)) };
     },
-  );
 
-  protected readonly rangeOptions: Rule<RangeOption[]> = this.RULE(
-    'rangeOptions',
-    (): RangeOption[] => {
+    rangeOptions: (): RangeOption[] => {
       const options: RangeOption[] = [];
-      this.CONSUME(T.LeftParen);
-      this.AT_LEAST_ONE_SEP({
+      $.CONSUME(T.LeftParen);
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const name = valueOf(this.CONSUME(T.ColumnLabel));
-          this.CONSUME(T.Equals);
-          options.push({ name, value: this.SUBRULE(this.typeName) });
+          const name = valueOf($.CONSUME(T.ColumnLabel));
+          $.CONSUME(T.Equals);
+          options.push({ name, value: $.SUBRULE(typeNameRules.typeName) });
         },
       });
-      this.CONSUME(T.RightParen);
+      $.CONSUME(T.RightParen);
       return options;
     },
-  );
 
-  protected readonly attributeList: Rule<AttributeDefinition[]> = this.RULE(
-    'attributeList',
-    (): AttributeDefinition[] => {
+    attributeList: (): AttributeDefinition[] => {
       const attributes: AttributeDefinition[] = [];
-      this.CONSUME(T.LeftParen);
-      this.MANY_SEP({
+      $.CONSUME(T.LeftParen);
+      $.MANY_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const { name } = this.SUBRULE(this.identifier);
-          attributes.push({ name, ...this.SUBRULE(this.collatedTypeName) });
+          const { name } = $.SUBRULE(nameRules.identifier);
+          attributes.push({ name, ...$.SUBRULE(rules.collatedTypeName) });
         },
       });
-      this.CONSUME(T.RightParen);
+      $.CONSUME(T.RightParen);
       return attributes;
     },
-  );
 
-  protected readonly attributeChanges: Rule<AttributeChange[]> = this.RULE(
-    'attributeChanges',
-    (): AttributeChange[] => {
+    attributeChanges: (): AttributeChange[] => {
       const changes: AttributeChange[] = [];
-      this.AT_LEAST_ONE_SEP({
+      $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
-          const change = this.SUBRULE(this.attributeChange);
-          changes.push({ ...change, cascade: this.SUBRULE(this.dropBehavior) });
+          const change = $.SUBRULE(rules.attributeChange);
+          changes.push({ ...change, cascade: $.SUBRULE(optionRules.dropBehavior) });
         },
       });
       return changes;
     },
-  );
 
-  protected readonly attributeChange: Rule<AttributeChange> = this.RULE(
-    'attributeChange',
-    (): AttributeChange =>
-      this.OR<AttributeChange>([
+    attributeChange: (): AttributeChange =>
+      $.OR<AttributeChange>([
         {
           ALT: () => {
-            this.CONSUME(K.add);
-            this.CONSUME(K.attribute);
-            const { name } = this.SUBRULE(this.identifier);
-            return { kind: 'add', name, ...this.SUBRULE(this.collatedTypeName), cascade: false };
+            $.CONSUME(K.add);
+            $.CONSUME(K.attribute);
+            const { name } = $.SUBRULE(nameRules.identifier);
+            return { kind: 'add', name, ...$.SUBRULE(rules.collatedTypeName), cascade: false };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.drop);
-            this.CONSUME1(K.attribute);
-            const ifExists = this.SUBRULE(this.ifExists);
-            const { name } = this.SUBRULE1(this.identifier);
+            $.CONSUME(K.drop);
+            $.CONSUME1(K.attribute);
+            const ifExists = $.SUBRULE(optionRules.ifExists);
+            const { name } = $.SUBRULE1(nameRules.identifier);
             return { kind: 'drop', name, ifExists, cascade: false };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.alter);
-            this.CONSUME2(K.attribute);
-            const { name } = this.SUBRULE2(this.identifier);
-            this.OPTION(() => {
-              this.CONSUME(K.set);
-              this.CONSUME(K.data);
+            $.CONSUME(K.alter);
+            $.CONSUME2(K.attribute);
+            const { name } = $.SUBRULE2(nameRules.identifier);
+            $.OPTION(() => {
+              $.CONSUME(K.set);
+              $.CONSUME(K.data);
             });
-            this.CONSUME(K.type);
-            const written = this.SUBRULE1(this.collatedTypeName);
+            $.CONSUME(K.type);
+            const written = $.SUBRULE1(rules.collatedTypeName);
             return { kind: 'set type', name, ...written, cascade: false };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.rename);
-            this.CONSUME3(K.attribute);
-            const { name } = this.SUBRULE3(this.identifier);
-            this.CONSUME(K.to);
-            const { name: to } = this.SUBRULE4(this.identifier);
+            $.CONSUME(K.rename);
+            $.CONSUME3(K.attribute);
+            const { name } = $.SUBRULE3(nameRules.identifier);
+            $.CONSUME(K.to);
+            const { name: to } = $.SUBRULE4(nameRules.identifier);
             return { kind: 'rename', name, to, cascade: false };
           },
         },
       ]),
-  );
 
-  /** Parses `OF type` and returns the type, or parses `NOT OF` and returns undefined. */
-  protected readonly typeOfTable: Rule<QualifiedName | undefined> = this.RULE(
-    'typeOfTable',
-    (): QualifiedName | undefined =>
-      this.OR<QualifiedName | undefined>([
-        { ALT: () => (this.CONSUME(K.of), this.SUBRULE(this.qualifiedName)) },
-        { ALT: () => (this.CONSUME(K.not), this.CONSUME1(K.of), undefined) },
+    /** Parses `OF type` and returns the type, or parses `NOT OF` and returns undefined. */
+    typeOfTable: (): QualifiedName | undefined =>
+      $.OR<QualifiedName | undefined>([
+        { ALT: () => ($.CONSUME(K.of), $.SUBRULE(nameRules.qualifiedName)) },
+        { ALT: () => ($.CONSUME(K.not), $.CONSUME1(K.of), undefined) },
       ]),
-  );
 
-  protected readonly domainDefinition: Rule<WrittenDomain> = this.RULE(
-    'domainDefinition',
-    (): WrittenDomain => {
-      const value = { name: 'value', position: this.here() };
-      this.OPTION(() => this.CONSUME(K.as));
-      const type = this.SUBRULE(this.typeName);
+    domainDefinition: (): WrittenDomain => {
+      const value = { name: 'value', position: $.here() };
+      $.OPTION(() => $.CONSUME(K.as));
+      const type = $.SUBRULE(typeNameRules.typeName);
       let collation: QualifiedName | undefined;
       const constraints: ColumnConstraint[] = [];
-      this.MANY(() => {
-        this.OR([
-          { ALT: () => (collation = this.SUBRULE(this.collateClause)) },
-          { ALT: () => this.SUBRULE(this.columnConstraint, { ARGS: [value, constraints] }) },
+      $.MANY(() => {
+        $.OR([
+          { ALT: () => (collation = $.SUBRULE(rules.collateClause)) },
+          { ALT: () => $.SUBRULE(tableRules.columnConstraint, { ARGS: [value, constraints] }) },
         ]);
       });
       return { kind: 'domain', type, collation, constraints };
     },
-  );
 
-  protected readonly domainChange: Rule<DomainChange> = this.RULE(
-    'domainChange',
-    (): DomainChange =>
-      this.OR<DomainChange>([
-        { ALT: () => (this.CONSUME(K.set), this.SUBRULE(this.domainSetting)) },
-        { ALT: () => (this.CONSUME(K.drop), this.SUBRULE(this.domainDropping)) },
+    domainChange: (): DomainChange =>
+      $.OR<DomainChange>([
+        { ALT: () => ($.CONSUME(K.set), $.SUBRULE(rules.domainSetting)) },
+        { ALT: () => ($.CONSUME(K.drop), $.SUBRULE(rules.domainDropping)) },
         {
           ALT: () => {
-            const { startOffset } = this.CONSUME(K.add);
-            const name = this.OPTION(() => this.SUBRULE(this.constraintName));
-            const check = this.SUBRULE(this.checkConstraint, { ARGS: [name, startOffset] });
-            const valid = this.OPTION1(() => (this.CONSUME(K.not), this.CONSUME(K.valid)));
+            const { startOffset } = $.CONSUME(K.add);
+            const name = $.OPTION(() => $.SUBRULE(tableRules.constraintName));
+            const check = $.SUBRULE(tableRules.checkConstraint, { ARGS: [name, startOffset] });
+            const valid = $.OPTION1(() => ($.CONSUME(K.not), $.CONSUME(K.valid)));
             return { kind: 'add constraint', check: { ...check, notValid: valid !== undefined } };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.rename);
-            const name = this.SUBRULE1(this.constraintName);
-            this.CONSUME(K.to);
-            return { kind: 'rename constraint', name, to: this.SUBRULE(this.identifier).name };
+            $.CONSUME(K.rename);
+            const name = $.SUBRULE1(tableRules.constraintName);
+            $.CONSUME(K.to);
+            return { kind: 'rename constraint', name, to: $.SUBRULE(nameRules.identifier).name };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.validate);
-            return { kind: 'validate constraint', name: this.SUBRULE2(this.constraintName) };
+            $.CONSUME(K.validate);
+            return { kind: 'validate constraint', name: $.SUBRULE2(tableRules.constraintName) };
           },
         },
       ]),
-  );
 
-  protected readonly domainSetting: Rule<DomainChange> = this.RULE(
-    'domainSetting',
-    (): DomainChange =>
-      this.OR<DomainChange>([
+    domainSetting: (): DomainChange =>
+      $.OR<DomainChange>([
         {
           ALT: () => {
-            this.CONSUME(K.default);
-            return { kind: 'set default', expr: this.SUBRULE(this.expr) };
+            $.CONSUME(K.default);
+            return { kind: 'set default', expr: $.SUBRULE(expressionRules.expr) };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.not);
-            this.CONSUME(K.null);
+            $.CONSUME(K.not);
+            $.CONSUME(K.null);
             return { kind: 'set not null', notNull: true };
           },
         },
       ]),
-  );
 
-  protected readonly domainDropping: Rule<DomainChange> = this.RULE(
-    'domainDropping',
-    (): DomainChange =>
-      this.OR<DomainChange>([
-        { ALT: () => (this.CONSUME(K.default), { kind: 'set default', expr: undefined }) },
+    domainDropping: (): DomainChange =>
+      $.OR<DomainChange>([
+        { ALT: () => ($.CONSUME(K.default), { kind: 'set default', expr: undefined }) },
         {
           ALT: () => {
-            this.CONSUME(K.not);
-            this.CONSUME(K.null);
+            $.CONSUME(K.not);
+            $.CONSUME(K.null);
             return { kind: 'set not null', notNull: false };
           },
         },
         {
           ALT: () => {
-            this.CONSUME(K.constraint);
-            const ifExists = this.SUBRULE(this.ifExists);
-            const { name } = this.SUBRULE(this.identifier);
-            this.SUBRULE(this.dropBehavior);
+            $.CONSUME(K.constraint);
+            const ifExists = $.SUBRULE(optionRules.ifExists);
+            const { name } = $.SUBRULE(nameRules.identifier);
+            $.SUBRULE(optionRules.dropBehavior);
             return { kind: 'drop constraint', name, ifExists };
           },
         },
       ]),
-  );
+  });
+  return rules;
 }

@@ -1,0 +1,58 @@
+/**
+ * The grammar modules that define statements. Their order does not matter. A module that only provides rules for other
+ * modules is not listed, because it is added when it is first used.
+ */
+import { copyGrammar } from './commands/copy.ts';
+import { maintenanceGrammar } from './commands/maintenance.ts';
+import { sessionGrammar } from './commands/session.ts';
+import { utilityGrammar } from './commands/utility.ts';
+import { changeGrammar } from './queries/change.ts';
+import { queryGrammar } from './queries/query.ts';
+import { alterTableGrammar } from './schema/alter-table.ts';
+import { clusterGrammar } from './schema/cluster.ts';
+import { collationGrammar } from './schema/collation.ts';
+import { commentGrammar } from './schema/comment.ts';
+import { createTableGrammar } from './schema/create-table.ts';
+import { databaseGrammar } from './schema/databases.ts';
+import { derivedGrammar } from './schema/derived.ts';
+import { extensionGrammar } from './schema/extensions.ts';
+import { indexGrammar } from './schema/indexes.ts';
+import { policyGrammar } from './schema/policy.ts';
+import { roleGrammar } from './schema/roles.ts';
+import { routineGrammar } from './schema/routine.ts';
+import { schemaGrammar } from './schema/schemas.ts';
+import { sequenceGrammar } from './schema/sequences.ts';
+import { statisticsGrammar } from './schema/statistics.ts';
+import { textSearchGrammar } from './schema/text-search.ts';
+import { triggerGrammar } from './schema/trigger.ts';
+import { typeGrammar } from './schema/types.ts';
+import { viewGrammar } from './schema/views.ts';
+import type { GrammarModule } from './parser.ts';
+
+export const STATEMENT_MODULES: readonly GrammarModule[] = [
+  alterTableGrammar,
+  changeGrammar,
+  clusterGrammar,
+  collationGrammar,
+  commentGrammar,
+  copyGrammar,
+  createTableGrammar,
+  databaseGrammar,
+  derivedGrammar,
+  extensionGrammar,
+  indexGrammar,
+  maintenanceGrammar,
+  policyGrammar,
+  queryGrammar,
+  roleGrammar,
+  routineGrammar,
+  schemaGrammar,
+  sequenceGrammar,
+  sessionGrammar,
+  statisticsGrammar,
+  textSearchGrammar,
+  triggerGrammar,
+  typeGrammar,
+  utilityGrammar,
+  viewGrammar,
+];
