@@ -9,14 +9,14 @@
  * No fence can confirm that a relation does *not* exist. Absence is therefore cached only implicitly, in the resolution
  * of an unqualified name, and `announce` invalidates it (see `CatalogInvalidator`).
  */
-import type { Descriptor, TableDescriptor } from './descriptors.ts';
-import { keyNameOf } from './descriptors.ts';
-import type { AutoStatistics, TableStatistics } from './statistics.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { DatabaseKeys } from './catalog-keys.ts';
 import { DecodedDescriptors } from './decoded-descriptors.ts';
+import type { Descriptor, TableDescriptor } from './descriptors.ts';
+import { keyNameOf } from './namespaces.ts';
 import { rolesIn } from './roles/databases.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
+import type { AutoStatistics, TableStatistics } from './statistics.ts';
 
 const DESCRIPTORS_MAX = 20000;
 const RESOLUTIONS_MAX = 20000;

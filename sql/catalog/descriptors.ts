@@ -24,9 +24,7 @@ import { domainType, userRangeType, namedRowType } from '../types/user-types.ts'
 import type { ColumnGroup, ColumnTuning } from './tuning.ts';
 import type { IndexMethod } from './operator-classes.ts';
 import type { OverloadsDescriptor, RoutineDescriptor, TriggerDescriptor } from './routines.ts';
-import { routineKeyName } from './routines.ts';
 import type { ConfigurationDescriptor, SearchDescriptor } from './search-objects.ts';
-import { searchKeyName } from './search-objects.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -446,6 +444,13 @@ export function withOwnedSequences(
   return { ...column, ownedSequenceId, otherSequenceIds };
 }
 
+/** Returns a table's indexes, without the internal primary index of a table that has no primary key. */
+export function namedIndexes(
+  table: Pick<TableDescriptor, 'hasPrimaryKey' | 'primary' | 'indexes'>,
+): readonly IndexDescriptor[] {
+  return table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
+}
+
 /** Checks that an index is not partial, inverted or built on expressions. */
 export function isPlainIndex({ where, columns, isInverted }: IndexDescriptor): boolean {
   if (isInverted) return false;
@@ -460,8 +465,7 @@ export function referencedIndex(
   table: TableDescriptor,
   columnIds: readonly number[],
 ): IndexDescriptor | undefined {
-  const indexes = table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
-  return indexes.find((index) => {
+  return namedIndexes(table).find((index) => {
     const { isUnique, isBuilding, columns } = index;
     const isSame = columns.length === columnIds.length;
     const isReady = isUnique && isBuilding !== true && !index.lacksParts && isPlainIndex(index);
@@ -498,30 +502,6 @@ export function asRelation(found: Descriptor | undefined): RelationDescriptor | 
     default:
       return found;
   }
-}
-
-/**
- * Returns the catalog name of a type. Types have their own namespace, marked by a NUL prefix, which no identifier can
- * contain.
- */
-export function typeKeyName(name: string): string {
-  return `\0${name}`;
-}
-
-/** Returns the catalog name of a collation. Collations have their own namespace, marked by two NUL characters. */
-export function collationKeyName(name: string): string {
-  return typeKeyName(`\0${name}`);
-}
-
-/** Returns the name under which the catalog indexes a descriptor. */
-export function keyNameOf({ kind, name, id }: Descriptor): string {
-  if (kind === 'overloads') return routineKeyName(name);
-  // A routine is found through its overload list. Appending the id gives it a name that no lookup matches.
-  if (kind === 'routine') return `${routineKeyName(name)}\0${id}`;
-  if (kind === 'collation') return collationKeyName(name);
-  if (kind === 'text search configuration' || kind === 'text search dictionary')
-    return searchKeyName(kind, name);
-  return kind === 'type' ? typeKeyName(name) : name;
 }
 
 export function collationOfDescriptor(made: CollationDescriptor): Collation {

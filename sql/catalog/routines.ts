@@ -152,15 +152,6 @@ export function usesOfRoutine(routine: RoutineDescriptor): readonly ViewUse[] {
   return [...(resolvedBodyOf(routine)?.uses ?? []), ...ofDefaults];
 }
 
-/** Returns the catalog name of a routine. Routines have their own namespace, marked by three NUL characters. */
-export function routineKeyName(name: string): string {
-  return `\0\0\0${name}`;
-}
-
-export function isRoutineUse({ name }: ViewUse): boolean {
-  return name.startsWith(routineKeyName(''));
-}
-
 export function isInput({ mode }: Pick<RoutineParameter, 'mode'>): boolean {
   return mode !== 'out' && mode !== 'table';
 }

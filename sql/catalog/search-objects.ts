@@ -4,7 +4,6 @@
  * alone is therefore enough to compute an index entry.
  */
 import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
-import type { SearchObjectType } from '../parser/ast/ast-search.ts';
 import type { Descriptor, TableDescriptor } from './descriptors.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import { notSupported } from '../errors/sql-error.ts';
@@ -41,18 +40,6 @@ export function asConfiguration(
   found: Descriptor | undefined,
 ): ConfigurationDescriptor | undefined {
   return found?.kind === 'text search configuration' ? found : undefined;
-}
-
-/**
- * Returns the catalog name of a text search object. Each kind has its own namespace, with a prefix that no type name
- * can have.
- */
-export function searchKeyName(kind: SearchObjectType, name: string): string {
-  return `\0${kind}\0${name}`;
-}
-
-export function configurationKeyName(name: string): string {
-  return searchKeyName('text search configuration', name);
 }
 
 export function dictionaryOfDescriptor({

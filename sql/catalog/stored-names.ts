@@ -2,25 +2,26 @@
  * Name resolution for stored SQL. The result must not depend on the search path or the temporary objects of the session
  * that runs it.
  */
+import { parseSearchPath } from '../parser/names/search-path.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
+import { typeOid } from '../types/sql-type.ts';
 import type { CatalogNames, FindCollation, FindType } from './catalog-names.ts';
 import type { Descriptor, RelationDescriptor, ViewUse, ViewUseColumn } from './descriptors.ts';
-import { asRelation, collationKeyName, collationOfDescriptor, typeKeyName } from './descriptors.ts';
+import { asRelation, collationOfDescriptor } from './descriptors.ts';
+import { keyName } from './namespaces.ts';
+import { ownerOf, roleWithOid } from './roles/role-privileges.ts';
+import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from './routines.ts';
-import { resolvedBodyOf, routineKeyName } from './routines.ts';
+import { resolvedBodyOf } from './routines.ts';
 import { currentType, typeOfDescriptor } from './row-types.ts';
 import type { FindConfiguration } from './search-objects.ts';
-import { asConfiguration, configurationKeyName } from './search-objects.ts';
+import { asConfiguration } from './search-objects.ts';
 import {
   TEMPORARY_SCHEMA,
   isTemporary,
   isTemporaryId,
   pathOfRoutines,
 } from './temporary/temporary-ids.ts';
-import { typeOid } from '../types/sql-type.ts';
-import { quoteIdentifier } from '../parser/print/print.ts';
-import { parseSearchPath } from '../parser/names/search-path.ts';
-import { ownerOf, roleWithOid } from './roles/role-privileges.ts';
-import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 
 /**
  * Returns a function that adapts the session's name resolution for a routine's body. Returns undefined if names resolve
@@ -109,7 +110,7 @@ export class StoredNames implements CatalogNames {
   }
 
   readonly type: FindType = (schema, name) => {
-    const key = typeKeyName(name);
+    const key = keyName('type', name);
     const use = this.#uses.find((each) => each.schema === schema && each.name === key);
     if (use !== undefined) {
       return this.#now.embeddedType?.(use.relationId) ?? currentType(this, use.relationId);
@@ -123,7 +124,7 @@ export class StoredNames implements CatalogNames {
   }
 
   readonly configuration: FindConfiguration = (schema, name) => {
-    const key = configurationKeyName(name);
+    const key = keyName('text search configuration', name);
     const use = this.#uses.find((each) => each.schema === schema && each.name === key);
     const found = asConfiguration(use && this.byId(use.relationId));
     if (found !== undefined) this.dependOn(found);
@@ -131,14 +132,14 @@ export class StoredNames implements CatalogNames {
   };
 
   readonly collation: FindCollation = (schema, name) => {
-    const key = collationKeyName(name);
+    const key = keyName('collation', name);
     const use = this.#uses.find((each) => each.schema === schema && each.name === key);
     const found = use === undefined ? undefined : this.byId(use.relationId);
     return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
   };
 
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
-    const key = routineKeyName(name);
+    const key = keyName('routine', name);
     return this.#uses.flatMap((use) => {
       const found =
         use.schema === schema && use.name === key ? this.byId(use.relationId) : undefined;

@@ -1,20 +1,21 @@
 /**
  * Deparses a view's query with the current names of the objects that it uses, so that the text can recreate the view.
  */
-import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../parser/ast/ast.ts';
-import { printQuery } from '../parser/print/print.ts';
-import { fullName, regclassLiteral } from '../parser/names/relation-names.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
+import { queryOf } from '../binder/queries/views.ts';
 import type {
   Descriptor,
   RelationDescriptor,
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { asRelation, columnsByName, typeKeyName } from '../catalog/descriptors.ts';
+import { asRelation, columnsByName } from '../catalog/descriptors.ts';
+import { keyName } from '../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { isInput, routineKeyName } from '../catalog/routines.ts';
-import { QueryNotes } from '../binder/queries/query-notes.ts';
-import { queryOf } from '../binder/queries/views.ts';
+import { isInput } from '../catalog/routines.ts';
+import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../parser/ast/ast.ts';
+import { fullName, regclassLiteral } from '../parser/names/relation-names.ts';
+import { printQuery } from '../parser/print/print.ts';
 import { bindForDescription } from './view-binding.ts';
 
 type Find = (id: number) => Descriptor | undefined;
@@ -65,7 +66,8 @@ export function withCurrentNames<T>(
       return now && { operand: { ...literal, value: fullName(now) } };
     }
     if (!('kind' in part)) {
-      const [use] = 'arrayDimensions' in part ? usesOf(part.schema, typeKeyName(part.name)) : [];
+      const [use] =
+        'arrayDimensions' in part ? usesOf(part.schema, keyName('type', part.name)) : [];
       const now = use && find(use.relationId);
       return now && 'schema' in now ? { schema: now.schema, name: now.name } : undefined;
     }
@@ -78,7 +80,7 @@ export function withCurrentNames<T>(
       return undefined;
     const named = usesOf(
       part.schema,
-      routineKeyName('operator' in part ? part.operator : part.name),
+      keyName('routine', 'operator' in part ? part.operator : part.name),
     );
     const routines = named.map(({ relationId }) => find(relationId));
     const now = chosenBy(

@@ -3,12 +3,7 @@
  * and dependencies.
  */
 import { must } from '../../src/base/assert.ts';
-import {
-  asRelation,
-  columnsByName,
-  ownedSequenceIds,
-  typeKeyName,
-} from '../catalog/descriptors.ts';
+import { asRelation, columnsByName, ownedSequenceIds } from '../catalog/descriptors.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
@@ -59,6 +54,7 @@ import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
 import { isSignature } from '../catalog/called-routines.ts';
 import { typesOfIndex, typesOfPartitionKey } from '../catalog/embedded-types.ts';
 import { viewNodeTree } from './view-node-tree.ts';
+import { keyName } from '../catalog/namespaces.ts';
 
 const HEAP = 2;
 /** Bits of `pg_index.indoption`. */
@@ -629,7 +625,7 @@ export function* dependenciesByUses(
     const relation = asRelation(other);
     const had = relation === undefined ? [] : columnsByName(relation);
     const needed = columns.filter((column) => column.isNeeded);
-    const isRowType = relation !== undefined && name === typeKeyName(name.slice(1));
+    const isRowType = relation !== undefined && name === keyName('type', name.slice(1));
     const kind = isRowType ? CLASS.type : classOf(other ?? { kind: 'table' });
     if (needed.length === 0) yield depends(object, [kind, relationId], 'n');
     for (const { id } of needed) {

@@ -6,8 +6,9 @@ import { isSystemFunctionName } from '../binder/calls/routine-calls.ts';
 import { routinesAmong, routinesOf } from '../catalog/called-routines.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { parseKeyName } from '../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { isRoutineUse, resolvedBodyOf } from '../catalog/routines.ts';
+import { resolvedBodyOf } from '../catalog/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { TableRef, WithClause } from '../parser/ast/ast.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';
@@ -45,9 +46,11 @@ export function requireRunnableWithoutSession(
     if (namesTable(nodes)) refuse('The function refers to a table.');
     const uses = resolvedBodyOf(routine)?.uses;
     if (uses !== undefined) {
-      for (const { relationId, name } of uses.filter(isRoutineUse)) {
+      for (const { relationId, name: key } of uses) {
+        const { namespace, name } = parseKeyName(key);
+        if (namespace !== 'routine') continue;
         const called = routinesAmong(types).find(({ id }) => id === relationId);
-        const unknown = `The function calls ${name.replaceAll('\0', '')}, which cannot be resolved in this context.`;
+        const unknown = `The function calls ${name}, which cannot be resolved in this context.`;
         all.set(relationId, called ?? refuse(unknown));
       }
       continue;

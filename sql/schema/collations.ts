@@ -4,13 +4,14 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SYSTEM_COLLATIONS, collationFor } from '../catalog/collations.ts';
 import type { CollationDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
+import { collationOfDescriptor } from '../catalog/descriptors.ts';
 import { collationIdsOf } from '../catalog/index-parts.ts';
+import { keyName } from '../catalog/namespaces.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 import type {
   AlterCollation,
   CreateCollation,
@@ -24,11 +25,11 @@ import { dropColumn } from './dependent-columns.ts';
 import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import { dropOneIndex } from './drop-index.ts';
+import { findCollation } from './find-collation.ts';
 import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { writtenName } from './schema-names.ts';
 import { readersAsDependents, viewsOf } from './view-changes.ts';
-import { findCollation } from './find-collation.ts';
 
 const OPTIONS = new Set([
   'locale',
@@ -43,14 +44,14 @@ export function* createCollation(editor: SchemaEditor, statement: CreateCollatio
   const { name } = statement.name;
   const schema = yield* editor.creationSchema(statement.name);
   const locale = yield* localeOf(editor, statement);
-  if (yield* editor.isNameTaken(schema, collationKeyName(name))) {
+  if (yield* editor.isNameTaken(schema, keyName('collation', name))) {
     const message = `collation "${name}" already exists`;
     if (!statement.ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     editor.ports.notice('42710', `${message}, skipping`);
     return;
   }
   const id = yield* editor.newObjectId();
-  yield* editor.takeName(schema, collationKeyName(name), { kind: 'collation', id });
+  yield* editor.takeName(schema, keyName('collation', name), { kind: 'collation', id });
   const { owner } = yield* ownedByUser(editor, 'T', undefined);
   const owned = owner === undefined ? {} : { owner };
   yield* editor.writeType({ kind: 'collation', id, schema, name, version: 1, locale, ...owned });
@@ -170,13 +171,13 @@ function* move(
     const message = `renaming a collation that is used by a view is not supported: ${editor.displayName(view)}`;
     throw notSupported(message, 'Drop the view, and create it again afterwards.');
   }
-  if (yield* editor.isNameTaken(to.schema, collationKeyName(to.name))) {
+  if (yield* editor.isNameTaken(to.schema, keyName('collation', to.name))) {
     const message = `collation "${to.name}" already exists in schema "${to.schema}"`;
     throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
   }
   const { id, version } = before;
-  yield* editor.ports.catalog.removeName(before.schema, collationKeyName(before.name));
-  yield* editor.takeName(to.schema, collationKeyName(to.name), { kind: 'collation', id });
+  yield* editor.ports.catalog.removeName(before.schema, keyName('collation', before.name));
+  yield* editor.takeName(to.schema, keyName('collation', to.name), { kind: 'collation', id });
   const after = { ...before, ...to, version: version + 1 };
   yield* editor.writeType(after);
   for (const table of yield* usersOf(editor, before)) {
@@ -263,6 +264,6 @@ export function* dropCollation(editor: SchemaEditor, collation: CollationDescrip
   const { catalog, txn, lock } = editor.ports;
   const fence = { tableId: collation.id, version: 0, keepsReads: false };
   yield* wait(txn.bumpFence(fence, lock));
-  yield* catalog.removeName(collation.schema, collationKeyName(collation.name));
+  yield* catalog.removeName(collation.schema, keyName('collation', collation.name));
   yield* catalog.remove(collation.id);
 }

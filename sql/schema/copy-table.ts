@@ -10,7 +10,7 @@ import type {
   TableDescriptor,
   ViewColumn,
 } from '../catalog/descriptors.ts';
-import { columnsByName, typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { columnsByName, typeOf } from '../catalog/descriptors.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
 import { outputName } from '../binder/queries/output-name.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
@@ -41,8 +41,7 @@ export function* copyLikeColumns(
   const system = systemRelationInPath(searchPath, name.schema, name.name);
   const found = system === undefined ? yield* editor.find(name) : undefined;
   const source = system ?? found?.descriptor;
-  const type =
-    source === undefined ? yield* editor.findType(name.schema, typeKeyName(name.name)) : undefined;
+  const type = source === undefined ? yield* editor.findType(name.schema, name.name) : undefined;
   if (type?.attributes !== undefined) {
     yield* checkColumnType(editor, typeOf(type));
     for (const attribute of type.attributes)

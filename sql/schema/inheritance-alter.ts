@@ -6,6 +6,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 import { childIdsOf, isPartitioned } from '../catalog/inheritance-tree.ts';
 import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { alterTable, applyInOrder, requireAlterable } from './alter-table.ts';
@@ -17,7 +18,6 @@ import type { TableChanges } from './inheritance-descendant.ts';
 import { alterDescendant, applyAndRecord, noChanges } from './inheritance-descendant.ts';
 import { changeTable, descendantsOf, tableWithId } from './inheritance-links.ts';
 import { refuseInChild, refuseInPartitioned, refuseWithOnly } from './inheritance-restrictions.ts';
-import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
 export function* alterTableWithDescendants(
@@ -121,8 +121,8 @@ function actionsForDescendants(
 function* markNewIndexesIncomplete(editor: SchemaEditor, before: TableDescriptor): Steps<void> {
   const table = yield* tableWithId(editor, before.id);
   if (childIdsOf(table).length === 0) return;
-  const had = new Set(indexesIn(before).map(({ oid }) => oid));
-  for (const { name } of indexesIn(table).filter(({ oid }) => !had.has(oid))) {
+  const had = new Set(namedIndexes(before).map(({ oid }) => oid));
+  for (const { name } of namedIndexes(table).filter(({ oid }) => !had.has(oid))) {
     yield* changeTable(editor, table.id, (builder) => {
       builder.changeIndex(name, (index) => ({ ...index, lacksParts: true }));
     });

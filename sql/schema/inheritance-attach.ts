@@ -2,20 +2,21 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 import { childIdsOf, isParent, isPartition, isPartitioned } from '../catalog/inheritance-tree.ts';
 import { SqlError, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { InheritanceAction } from '../parser/ast/ast-partition.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
+import { referencesToAncestors, verifyReference } from './foreign-keys.ts';
 import { inheritedTwice } from './inheritance-create.ts';
 import { changeTable, descendantsOf, link, tableWithId, unlink } from './inheritance-links.ts';
+import { propagateToChildren } from './inheritance-propagation.ts';
 import { requireCompatibleChild, inheritableChecks, wrongTable } from './inheritance-rules.ts';
-import { referencesToAncestors, verifyReference } from './foreign-keys.ts';
 import { boundOf } from './partition-bounds.ts';
 import type { IndexOf } from './partition-parts.ts';
-import { indexesIn, isSameIndex } from './partition-parts.ts';
+import { isSameIndex } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { propagateToChildren } from './inheritance-propagation.ts';
 import { checkTriggersAllowParent } from './triggers/trigger-rules.ts';
 
 export function* applyInheritanceAction(
@@ -162,7 +163,7 @@ function* indexNamed(editor: SchemaEditor, name: QualifiedName): Steps<IndexOf> 
   if (kind !== 'index' || table.kind !== 'table')
     throw wrongTable(`"${name.name}" is not an index`);
   yield* editor.requireOwner(table, { kind: 'index', name: name.name });
-  return { table, index: must(indexesIn(table).find((index) => index.name === name.name)) };
+  return { table, index: must(namedIndexes(table).find((index) => index.name === name.name)) };
 }
 
 export function* attachIndex(
@@ -190,7 +191,7 @@ function indexAttachError(whole: IndexOf, part: IndexOf): SqlError | undefined {
   if (!isPartitioned(whole.table)) {
     return wrongTable(`"${whole.index.name}" is not a partitioned index`);
   }
-  if (indexesIn(part.table).some(({ parentOid }) => parentOid === whole.index.oid)) {
+  if (namedIndexes(part.table).some(({ parentOid }) => parentOid === whole.index.oid)) {
     return notYet(`Another index is already attached for partition "${part.table.name}".`);
   }
   if (part.index.parentOid !== undefined) {
@@ -219,9 +220,11 @@ function* markIndexValidIfComplete(
   oid: number | undefined,
 ): Steps<void> {
   const table = yield* tableWithId(editor, tableId);
-  const index = must(indexesIn(table).find((each) => each.oid === oid));
+  const index = must(namedIndexes(table).find((each) => each.oid === oid));
   for (const id of childIdsOf(table)) {
-    const part = indexesIn(yield* tableWithId(editor, id)).find((each) => each.parentOid === oid);
+    const part = namedIndexes(yield* tableWithId(editor, id)).find(
+      (each) => each.parentOid === oid,
+    );
     if (part === undefined || part.lacksParts === true) return;
   }
   yield* changeTable(editor, tableId, (builder) => {

@@ -6,6 +6,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 import { childIdsOf, columnIdIn, isPartitioned, placementIn } from '../catalog/inheritance-tree.ts';
 import type { PartitionKey } from '../catalog/inheritance.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -13,6 +14,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { partitionBoundTest } from '../exec/tables/partition-routes.ts';
 import type { Alteration } from './alteration.ts';
 import { alterWith } from './alteration.ts';
+import type { Reference } from './foreign-keys.ts';
+import { verifyReference } from './foreign-keys.ts';
 import { inheritCheck } from './inheritance-checks.ts';
 import { changeInheritance, parentsOf, tableWithId } from './inheritance-links.ts';
 import {
@@ -20,10 +23,8 @@ import {
   checkPartitioned,
   inheritableChecks,
 } from './inheritance-rules.ts';
-import { indexesIn, propagateForeignKeys, propagateIndexes } from './partition-parts.ts';
+import { propagateForeignKeys, propagateIndexes } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import type { Reference } from './foreign-keys.ts';
-import { verifyReference } from './foreign-keys.ts';
 import { propagateTriggers } from './triggers/partition-triggers.ts';
 
 export function* propagateToChildren(editor: SchemaEditor): Steps<void> {
@@ -60,7 +61,7 @@ function affectedChildren(
       checks,
       foreignKeys,
       referencedBy,
-      indexesIn(each),
+      namedIndexes(each),
       each.triggers,
       family?.key,
       family?.places,

@@ -1,10 +1,12 @@
 /** Rejects ALTER TABLE actions that would make a table inconsistent with its parents, children or partitions. */
 import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 import { childIdsOf, isPartition, isPartitioned } from '../catalog/inheritance-tree.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
+import { referencesTo } from './foreign-keys.ts';
 import { descendantsOf, parentsOf } from './inheritance-links.ts';
 import {
   invalidTable,
@@ -12,8 +14,6 @@ import {
   inheritableChecks,
   wrongTable,
 } from './inheritance-rules.ts';
-import { referencesTo } from './foreign-keys.ts';
-import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
 const WITHOUT_ONLY = 'Do not specify the ONLY keyword.';
@@ -43,7 +43,7 @@ export function* refuseInChild(
   const isInheritedCheck = (name: string): boolean =>
     parents.some((parent) => hasInheritableCheck(parent, name));
   const isPartOfParent = (name: string): boolean =>
-    [...indexesIn(table).filter((index) => index.isConstraint), ...table.foreignKeys].some(
+    [...namedIndexes(table).filter((index) => index.isConstraint), ...table.foreignKeys].some(
       (part) => part.name === name && part.parentOid !== undefined,
     );
   switch (action.kind) {

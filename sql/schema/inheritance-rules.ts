@@ -6,9 +6,10 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
+import { textInIndex, usesColumn } from '../catalog/index-parts.ts';
 import { isPartitioned } from '../catalog/inheritance-tree.ts';
 import type { PartitionKey } from '../catalog/inheritance.ts';
-import { textInIndex, usesColumn } from '../catalog/index-parts.ts';
 import { indexOfKey } from '../catalog/partition-map.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -16,7 +17,6 @@ import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
 import { tableWithId } from './inheritance-links.ts';
-import { indexesIn } from './partition-parts.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
 export function invalidTable(message: string, hint?: string): SqlError {
@@ -57,7 +57,7 @@ export function* checkPartitioned(
     if (!table.columns.some(({ id }) => id === column.id))
       rejectIfInPartitionKey(before, column.name, 'drop');
   }
-  for (const index of indexesIn(table)) checkIndex(table, key, index);
+  for (const index of namedIndexes(table)) checkIndex(table, key, index);
   if (inheritableChecks(table).length < table.checks.length) {
     throw invalidTable(`cannot add NO INHERIT constraint to partitioned table "${table.name}"`);
   }
@@ -135,8 +135,8 @@ export function checkInheritedPartsKept(
     );
     if (lost !== undefined) throw inherited(lost.name);
   }
-  for (const index of indexesIn(parent)) {
-    const lost = isLost(indexesIn, ({ parentOid }) => parentOid === index.oid);
+  for (const index of namedIndexes(parent)) {
+    const lost = isLost(namedIndexes, ({ parentOid }) => parentOid === index.oid);
     if (lost?.isConstraint === true) throw inherited(lost.name);
     if (lost === undefined) continue;
     throw new SqlError(

@@ -8,7 +8,7 @@ import { typeOid } from '../types/sql-type.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { isSystemFunctionName } from '../binder/calls/routine-calls.ts';
-import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { typeOf } from '../catalog/descriptors.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
@@ -149,7 +149,7 @@ function* rangeMadeBy(
   { schema, name }: FunctionCall,
 ): Steps<SqlType | undefined> {
   if (isSystemFunctionName(name)) return undefined;
-  const found = yield* editor.findType(schema, typeKeyName(name));
+  const found = yield* editor.findType(schema, name);
   return found?.ranges === undefined ? undefined : typeOf(found);
 }
 

@@ -6,22 +6,20 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
 import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
-import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { typeKeyName } from '../catalog/descriptors.ts';
-import { systemRelationAfterPath, systemRelationInPath } from '../catalog/system/system-table.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { asRelation, collationOfDescriptor } from '../catalog/descriptors.ts';
+import { keyName, parseKeyName } from '../catalog/namespaces.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { routineKeyName } from '../catalog/routines.ts';
-import { routinesNamed } from './routines/overloads.ts';
+import { typeOfDescriptor } from '../catalog/row-types.ts';
 import type { FindConfiguration } from '../catalog/search-objects.ts';
-import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
-import { findUserDefined } from './search-lookup.ts';
-import { requireTypeUsage } from './roles/type-usage.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import { asConfiguration } from '../catalog/search-objects.ts';
+import { systemRelationAfterPath, systemRelationInPath } from '../catalog/system/system-table.ts';
 import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { requireTypeUsage } from './roles/type-usage.ts';
+import { routinesNamed } from './routines/overloads.ts';
+import type { SchemaEditor } from './schema-change.ts';
 
 /**
  * Limit on the lookups for one binding. It stops an endless loop in which a name that was found is reported as missing
@@ -88,7 +86,7 @@ class NamesInTxn implements CatalogNames {
 
   readonly type: FindType = (schema, name) => {
     const type = typeOfDescriptor(
-      this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name),
+      this.#named(schema, keyName('type', name)) ?? this.relation(schema, name),
     );
     if (type !== undefined) this.types.add(type);
     return type;
@@ -109,16 +107,16 @@ class NamesInTxn implements CatalogNames {
 
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     const known = this.#routines.get(`${schema ?? ''}\0${name}`);
-    if (known === undefined) throw new CatalogMiss(schema, routineKeyName(name));
+    if (known === undefined) throw new CatalogMiss(schema, keyName('routine', name));
     return known;
   }
 
   readonly configuration: FindConfiguration = (schema, name) => {
-    return asConfiguration(this.#named(schema, configurationKeyName(name)));
+    return asConfiguration(this.#named(schema, keyName('text search configuration', name)));
   };
 
   readonly collation: FindCollation = (schema, name) => {
-    const found = this.#named(schema, collationKeyName(name));
+    const found = this.#named(schema, keyName('collation', name));
     return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
   };
 
@@ -147,35 +145,14 @@ class NamesInTxn implements CatalogNames {
       this.#found.set(String(relation), found && replace ? replace(found) : found);
       return;
     }
+    const { namespace, name } = parseKeyName(relation);
+    const editor = this.#editor;
     const key = `${schema ?? ''}\0${relation}`;
-    if (relation.startsWith(routineKeyName(''))) {
-      const name = relation.slice(routineKeyName('').length);
-      this.#routines.set(
-        `${schema ?? ''}\0${name}`,
-        yield* routinesNamed(this.#editor, schema, name),
-      );
-      return;
-    }
-    if (relation.startsWith(collationKeyName(''))) {
-      const name = relation.slice(collationKeyName('').length);
-      this.#found.set(key, yield* this.#editor.findCollation(schema, name));
-      return;
-    }
-    if (relation.startsWith(configurationKeyName(''))) {
-      const name = relation.slice(configurationKeyName('').length);
-      this.#found.set(
-        key,
-        yield* findUserDefined(this.#editor, 'text search configuration', { schema, name }),
-      );
-      return;
-    }
-    if (relation.startsWith(typeKeyName(''))) {
-      this.#found.set(key, yield* this.#editor.findType(schema, relation));
-      return;
-    }
-    const name = { catalog: undefined, schema, name: relation, position: 0 };
-    const found = yield* this.#editor.find(name);
-    const isIndex = found?.kind === 'index';
-    this.#found.set(key, isIndex ? undefined : found?.descriptor);
+    if (namespace === 'routine') {
+      this.#routines.set(`${schema ?? ''}\0${name}`, yield* routinesNamed(editor, schema, name));
+    } else if (namespace === 'relation') {
+      const found = yield* editor.find({ catalog: undefined, schema, name, position: 0 });
+      this.#found.set(key, found?.kind === 'index' ? undefined : found?.descriptor);
+    } else this.#found.set(key, yield* editor.findIn(namespace, { schema, name }));
   }
 }

@@ -9,17 +9,12 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 import { columnIdIn } from '../catalog/inheritance-tree.ts';
-import type { Alteration } from './alteration.ts';
 import { applyAction } from './alter-table.ts';
+import type { Alteration } from './alteration.ts';
 import { copyIndex } from './copy-table.ts';
 import type { Reference } from './foreign-keys.ts';
-
-export function indexesIn(
-  table: Pick<TableDescriptor, 'hasPrimaryKey' | 'primary' | 'indexes'>,
-): readonly IndexDescriptor[] {
-  return table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
-}
 
 /** The fields that do not affect what an index or foreign key does. They are ignored when testing for equivalence. */
 // prettier-ignore
@@ -68,14 +63,14 @@ export function* propagateIndexes(
   isNew: boolean,
 ): Steps<boolean> {
   const { before, builder } = alteration;
-  const wanted = indexesIn(parent);
+  const wanted = namedIndexes(parent);
   const hasDropped = yield* dropOrphanedParts(alteration, [parent]);
   const missing = wanted.filter(({ oid, lacksParts }) => {
     const isDue = isNew || lacksParts !== true;
-    return isDue && !indexesIn(before).some(({ parentOid }) => parentOid === oid);
+    return isDue && !namedIndexes(before).some(({ parentOid }) => parentOid === oid);
   });
   for (const index of missing) {
-    const same = indexesIn(builder).find((own) => {
+    const same = namedIndexes(builder).find((own) => {
       const isFit = own.parentOid === undefined && (own.isConstraint || !index.isConstraint);
       return isFit && isSameIndex({ table: before, index: own }, { table: parent, index });
     });
@@ -93,12 +88,12 @@ export function* dropOrphanedParts(
   parents: readonly TableDescriptor[],
 ): Steps<boolean> {
   const { builder } = alteration;
-  const wanted = parents.flatMap((parent) => [...indexesIn(parent), ...parent.foreignKeys]);
+  const wanted = parents.flatMap((parent) => [...namedIndexes(parent), ...parent.foreignKeys]);
   const isOrphaned = ({ parentOid }: IndexDescriptor | ForeignKeyDescriptor): boolean =>
     parentOid !== undefined && !wanted.some(({ oid }) => oid === parentOid);
-  const hasAny = [...indexesIn(builder), ...builder.foreignKeys].some(isOrphaned);
+  const hasAny = [...namedIndexes(builder), ...builder.foreignKeys].some(isOrphaned);
   builder.foreignKeys = builder.foreignKeys.filter((key) => !isOrphaned(key));
-  for (const index of indexesIn(builder).filter(isOrphaned)) yield* dropPart(alteration, index);
+  for (const index of namedIndexes(builder).filter(isOrphaned)) yield* dropPart(alteration, index);
   return hasAny;
 }
 

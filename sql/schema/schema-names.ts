@@ -4,28 +4,31 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { SqlError, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
+import type { FindType } from '../catalog/catalog-names.ts';
+import type { NameParts } from '../catalog/constraint-names.ts';
+import { candidateName } from '../catalog/constraint-names.ts';
 import type { NameEntry } from '../catalog/descriptor-codec.ts';
 import type {
   CollationDescriptor,
+  Descriptor,
   RelationDescriptor,
   TableDescriptor,
   TypeDescriptor,
 } from '../catalog/descriptors.ts';
-import { asRelation, collationKeyName, typeKeyName } from '../catalog/descriptors.ts';
-import type { FindType } from '../catalog/catalog-names.ts';
-import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
+import { asRelation } from '../catalog/descriptors.ts';
+import type { Namespace } from '../catalog/namespaces.ts';
+import { keyName } from '../catalog/namespaces.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
-import { rejectTemporarySchemaMove } from '../catalog/temporary/temporary-checks.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
+import { rejectTemporarySchemaMove } from '../catalog/temporary/temporary-checks.ts';
+import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
+import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
+import { SqlError, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
 import { SchemaPrivileges } from './schema-privileges.ts';
-import type { NameParts } from '../catalog/constraint-names.ts';
-import { candidateName } from '../catalog/constraint-names.ts';
 
 export interface Found {
   readonly kind: NameEntry['kind'] | 'materialized view';
@@ -33,6 +36,8 @@ export interface Found {
   /** For an index, this is the descriptor of its table. */
   readonly descriptor: RelationDescriptor;
 }
+
+type Name = Pick<QualifiedName, 'schema' | 'name'>;
 
 export class SchemaNames extends SchemaPrivileges {
   /**
@@ -94,7 +99,7 @@ export class SchemaNames extends SchemaPrivileges {
   /** Returns whether a relation has this name. A composite type counts, because it is listed in `pg_class`. */
   *isRelationNameTaken(schema: string, name: string): Steps<boolean> {
     if (yield* this.isNameTaken(schema, name)) return true;
-    return (yield* this.#typeIn(schema, typeKeyName(name)))?.attributes !== undefined;
+    return (yield* this.#typeIn(schema, name))?.attributes !== undefined;
   }
 
   /** Generates a name for an index or sequence that is neither in `taken` nor in use in the schema. */
@@ -156,35 +161,37 @@ export class SchemaNames extends SchemaPrivileges {
     return new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
   }
 
-  /**
-   * Looks up a type defined by CREATE TYPE or CREATE DOMAIN. `key` is the type's name as the catalog stores it (see
-   * `typeKeyName`).
-   */
-  *findType(schema: string | undefined, key: string): Steps<TypeDescriptor | undefined> {
+  /** Looks up an object that is not a relation. An unqualified name is searched for in the search path. */
+  *findIn(namespace: Namespace, { schema, name }: Name): Steps<Descriptor | undefined> {
     yield* this.requireSchemaUsage(schema);
-    return yield* this.#typeIn(schema, key);
-  }
-
-  *#typeIn(schema: string | undefined, key: string): Steps<TypeDescriptor | undefined> {
-    const { catalog, searchPath } = this.ports;
-    for (const each of schema === undefined ? searchPath : [schema]) {
-      const entry = yield* catalog.nameInTxn(each, key);
-      const found = entry === undefined ? undefined : yield* catalog.descriptorInTxn(entry.id);
-      if (found?.kind === 'type') return found;
+    for (const each of schema === undefined ? this.ports.searchPath : [schema]) {
+      const found = yield* this.#namedIn(each, keyName(namespace, name));
+      if (found !== undefined) return found;
     }
     return undefined;
+  }
+
+  /** Looks up a type defined by CREATE TYPE or CREATE DOMAIN. */
+  *findType(schema: string | undefined, name: string): Steps<TypeDescriptor | undefined> {
+    const found = yield* this.findIn('type', { schema, name });
+    return found?.kind === 'type' ? found : undefined;
+  }
+
+  *#typeIn(schema: string, name: string): Steps<TypeDescriptor | undefined> {
+    const found = yield* this.#namedIn(schema, keyName('type', name));
+    return found?.kind === 'type' ? found : undefined;
+  }
+
+  *#namedIn(schema: string, key: string): Steps<Descriptor | undefined> {
+    const { catalog } = this.ports;
+    const entry = yield* catalog.nameInTxn(schema, key);
+    return entry && (yield* catalog.descriptorInTxn(entry.id));
   }
 
   /** Looks up a collation defined by CREATE COLLATION. */
   *findCollation(schema: string | undefined, name: string): Steps<CollationDescriptor | undefined> {
-    yield* this.requireSchemaUsage(schema);
-    const { catalog, searchPath } = this.ports;
-    for (const each of schema === undefined ? searchPath : [schema]) {
-      const entry = yield* catalog.nameInTxn(each, collationKeyName(name));
-      const found = entry === undefined ? undefined : yield* catalog.descriptorInTxn(entry.id);
-      if (found?.kind === 'collation') return found;
-    }
-    return undefined;
+    const found = yield* this.findIn('collation', { schema, name });
+    return found?.kind === 'collation' ? found : undefined;
   }
 
   /**
@@ -195,7 +202,7 @@ export class SchemaNames extends SchemaPrivileges {
     if (isBuiltInType(type)) return NO_TYPES;
     const { schema, name, position } = type;
     const own =
-      (yield* this.findType(schema, typeKeyName(name))) ??
+      (yield* this.findType(schema, name)) ??
       systemRelationInPath(this.ports.searchPath, schema, name);
     if (own !== undefined) return () => typeOfDescriptor(own);
     const found = yield* this.find({ catalog: undefined, schema, name, position });
@@ -207,7 +214,7 @@ export class SchemaNames extends SchemaPrivileges {
    * cannot share a name.
    */
   *requireNoTypeNamed(schema: string, name: string): Steps<void> {
-    const type = yield* this.#typeIn(schema, typeKeyName(name));
+    const type = yield* this.#typeIn(schema, name);
     if (type === undefined) return;
     if (type.attributes !== undefined) {
       throw new SqlError(SQLSTATE.DUPLICATE_TABLE, `relation "${name}" already exists`);
@@ -224,7 +231,7 @@ export class SchemaNames extends SchemaPrivileges {
     for (const schema of schemas) {
       const entry = yield* catalog.nameInTxn(schema, name.name);
       if (entry === undefined) continue;
-      if (entry.kind === 'type' || entry.kind === 'collation' || entry.kind === 'search') continue;
+
       const descriptor = asRelation(yield* catalog.descriptorInTxn(entry.id));
       if (descriptor === undefined) continue;
       const isMaterialized = entry.kind === 'table' && materializedOf(descriptor) !== undefined;

@@ -7,7 +7,6 @@ import {
   asConfiguration,
   dictionaryOfDescriptor,
   isSearchObject,
-  searchKeyName,
 } from '../catalog/search-objects.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -26,16 +25,10 @@ interface Name {
 export function* findUserDefined(
   editor: SchemaEditor,
   kind: SearchObjectType,
-  { schema, name }: Name,
+  name: Name,
 ): Steps<SearchDescriptor | undefined> {
-  yield* editor.requireSchemaUsage(schema);
-  const { catalog, searchPath } = editor.ports;
-  for (const each of schema === undefined ? searchPath : [schema]) {
-    const entry = yield* catalog.nameInTxn(each, searchKeyName(kind, name));
-    const found = entry && (yield* catalog.descriptorInTxn(entry.id));
-    if (isSearchObject(found)) return found;
-  }
-  return undefined;
+  const found = yield* editor.findIn(kind, name);
+  return isSearchObject(found) ? found : undefined;
 }
 
 export function undefinedSearchObject(kind: string, { schema, name }: Name): SqlError {

@@ -6,12 +6,9 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
+import { keyName } from '../catalog/namespaces.ts';
 import type { ConfigurationDescriptor, SearchDescriptor } from '../catalog/search-objects.ts';
-import {
-  asConfiguration,
-  dictionaryOfDescriptor,
-  searchKeyName,
-} from '../catalog/search-objects.ts';
+import { asConfiguration, dictionaryOfDescriptor } from '../catalog/search-objects.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Drop, ObjectMove } from '../parser/ast/ast-schema.ts';
@@ -74,13 +71,13 @@ function* create(
     kind === 'text search dictionary'
       ? { kind, ...(yield* newDictionary(editor, options)) }
       : { kind, mappings: yield* newMappings(editor, options) };
-  if (yield* editor.isNameTaken(schema, searchKeyName(kind, name))) {
+  if (yield* editor.isNameTaken(schema, keyName(kind, name))) {
     const index = kind === 'text search dictionary' ? 'dict_dictname' : 'config_cfgname';
     const message = `duplicate key value violates unique constraint "pg_ts_${index}_index"`;
     throw new SqlError(SQLSTATE.UNIQUE_VIOLATION, message);
   }
   const id = yield* editor.newObjectId();
-  yield* editor.takeName(schema, searchKeyName(kind, name), { kind: 'search', id });
+  yield* editor.takeName(schema, keyName(kind, name), { kind: 'search', id });
   const { owner } = yield* ownedByUser(editor, 'T', undefined);
   yield* editor.writeType({
     ...definition,
@@ -141,12 +138,12 @@ export function* moveSearchObject(
     const message = `renaming a ${kind} that is used by a view is not supported: ${editor.displayName(view)}`;
     throw notSupported(message, 'Drop the view, and create it again afterwards.');
   }
-  if (yield* editor.isNameTaken(schema, searchKeyName(kind, name))) {
+  if (yield* editor.isNameTaken(schema, keyName(kind, name))) {
     const message = `${kind} "${name}" already exists in schema "${schema}"`;
     throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
   }
-  yield* editor.ports.catalog.removeName(before.schema, searchKeyName(kind, before.name));
-  yield* editor.takeName(schema, searchKeyName(kind, name), { kind: 'search', id });
+  yield* editor.ports.catalog.removeName(before.schema, keyName(kind, before.name));
+  yield* editor.takeName(schema, keyName(kind, name), { kind: 'search', id });
   yield* writeIfUnused(editor, { ...before, schema, name, version: before.version + 1 });
 }
 
@@ -283,6 +280,6 @@ export function* dropSearchObject(
   const { catalog, txn, lock } = editor.ports;
   if ((yield* catalog.descriptorInTxn(id)) === undefined) return;
   yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
-  yield* catalog.removeName(schema, searchKeyName(kind, name));
+  yield* catalog.removeName(schema, keyName(kind, name));
   yield* catalog.remove(id);
 }

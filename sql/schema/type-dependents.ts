@@ -4,28 +4,29 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
+import { isSignature } from '../catalog/called-routines.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
-import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { typeOf } from '../catalog/descriptors.ts';
+import { typesOfIndex, typesOfPartitionKey } from '../catalog/embedded-types.ts';
+import { usesColumn } from '../catalog/index-parts.ts';
+import { keyName } from '../catalog/namespaces.ts';
+import { indexOfKey } from '../catalog/partition-map.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { materializedOf } from '../catalog/table-kinds.ts';
 import { writtenType } from '../catalog/type-names.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { userTypeName, namedPart } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { displayName } from '../types/sql-type.ts';
+import { userTypeName, namedPart } from '../types/user-types.ts';
 import { dropColumn } from './dependent-columns.ts';
 import type { Dependent } from './dependents.ts';
+import { dropOneIndex } from './drop-index.ts';
+import { multirangeOfType } from './range-types.ts';
+import { callersOf } from './routines/routine-callers.ts';
+import { describeRoutine } from './routines/stored-routines.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { descriptorsEmbedding, propagateTypeChange } from './type-propagation.ts';
 import { readersAsDependents } from './view-changes.ts';
-import { materializedOf } from '../catalog/table-kinds.ts';
-import { typesOfIndex, typesOfPartitionKey } from '../catalog/embedded-types.ts';
-import { dropOneIndex } from './drop-index.ts';
-import { multirangeOfType } from './range-types.ts';
-import { isSignature } from '../catalog/called-routines.ts';
-import { callersOf } from './routines/routine-callers.ts';
-import { describeRoutine } from './routines/stored-routines.ts';
-import { usesColumn } from '../catalog/index-parts.ts';
-import { indexOfKey } from '../catalog/partition-map.ts';
 
 /** Returns the objects that depend on the type. Skips those in `gone`, which are being dropped anyway. */
 export function* dependentsOf(
@@ -189,7 +190,7 @@ export function* dropType(editor: SchemaEditor, { id }: TypeDescriptor): Steps<v
   const type = yield* catalog.descriptorInTxn(id);
   if (type?.kind !== 'type') return;
   yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
-  yield* catalog.removeName(type.schema, typeKeyName(type.name));
+  yield* catalog.removeName(type.schema, keyName('type', type.name));
   yield* catalog.remove(id);
   yield* propagateTypeChange(editor, type, undefined);
   const multirange = yield* multirangeOfType(editor, type);

@@ -8,18 +8,22 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { queryOf } from '../binder/queries/views.ts';
-import { StoredNames } from '../catalog/stored-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
-import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
-import { conditionsIn } from '../catalog/row-security.ts';
+import { typeOf } from '../catalog/descriptors.ts';
 import { rowTypesEmbeddedIn, typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { parseKeyName } from '../catalog/namespaces.ts';
+import { conditionsIn } from '../catalog/row-security.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { StoredNames } from '../catalog/stored-names.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { typesAfter } from '../plan/domain-expressions.ts';
 import { ENUM_ARRAY_OID_OFFSET, keepsLabels } from '../types/enumeration.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
 import {
   hasCollatedFields,
   embedsType,
@@ -27,12 +31,9 @@ import {
   mapFields,
   partsOf,
 } from '../types/user-types.ts';
-import type { RecordField, SqlType } from '../types/sql-type.ts';
-import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
+import { withoutInheritance } from './indirect-readers.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { definitionOf } from '../catalog/table-kinds.ts';
-import { withoutInheritance } from './indirect-readers.ts';
 
 /**
  * Limits on the nesting depth of a type and on the total number of types within it. A type is stored in full in every
@@ -251,7 +252,7 @@ function namesTypes(reader: TableDescriptor | ViewDescriptor): boolean {
     reader.kind === 'view'
       ? (reader.uses ?? [])
       : (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn).flatMap((each) => each.uses);
-  return uses.some(({ name }) => name.startsWith(typeKeyName('')));
+  return uses.some(({ name }) => parseKeyName(name).namespace === 'type');
 }
 
 function* bindAgain(

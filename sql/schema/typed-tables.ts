@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { Attribute, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
-import { columnsByName, typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { columnsByName, typeOf } from '../catalog/descriptors.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { resolveTypeName } from '../catalog/type-names.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../errors/sql-error.ts';
@@ -54,7 +54,7 @@ function asTypeName(name: QualifiedName): TypeName {
 }
 
 function* requireCompositeType(editor: SchemaEditor, name: QualifiedName): Steps<TypeDescriptor> {
-  const found = yield* editor.findType(name.schema, typeKeyName(name.name));
+  const found = yield* editor.findType(name.schema, name.name);
   if (found?.attributes !== undefined) {
     yield* checkColumnType(editor, typeOf(found));
     return found;

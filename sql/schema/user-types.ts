@@ -4,7 +4,8 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { TypeDescriptor } from '../catalog/descriptors.ts';
-import { typeKeyName, typeOf } from '../catalog/descriptors.ts';
+import { typeOf } from '../catalog/descriptors.ts';
+import { keyName } from '../catalog/namespaces.ts';
 import { notOwner } from '../catalog/roles/denials.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -19,11 +20,11 @@ import type { Dependent } from './dependents.ts';
 import { dropDependents } from './dependents.ts';
 import { alterDomain, defineDomain } from './domains.ts';
 import { alterLabels, defineLabels } from './enum-types.ts';
+import { defineRange, isMultirange } from './range-types.ts';
 import { changeOwner, ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { writtenName } from './schema-names.ts';
 import { dependentsOf, dropType, typeDisplayName } from './type-dependents.ts';
-import { defineRange, isMultirange } from './range-types.ts';
 
 export function* createType(editor: SchemaEditor, statement: CreateType): Steps<void> {
   const { name } = statement.name;
@@ -36,7 +37,7 @@ export function* createType(editor: SchemaEditor, statement: CreateType): Steps<
   const multirange = own.ranges?.multirange;
   for (const made of [{ oid: id, name }, ...(multirange === undefined ? [] : [multirange])]) {
     if (made === multirange) yield* requireFreeTypeName(editor, schema, made.name);
-    yield* editor.takeName(schema, typeKeyName(made.name), { kind: 'type', id: made.oid });
+    yield* editor.takeName(schema, keyName('type', made.name), { kind: 'type', id: made.oid });
     const base = { kind: 'type', id: made.oid, schema, name: made.name, version: 1 } as const;
     yield* editor.writeType({ ...base, labels: [], ...own, ...owned });
   }
@@ -74,7 +75,7 @@ export function* createTypeOfExtension(
   if (id === undefined) return;
   yield* requireFreeTypeName(editor, schema, name);
   const version = yield* editor.newObjectId();
-  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id });
+  yield* editor.takeName(schema, keyName('type', name), { kind: 'type', id });
   yield* editor.writeType({ kind: 'type', id, schema, name, version, labels: [] });
 }
 
@@ -86,13 +87,13 @@ function* requireFreeTypeName(editor: SchemaEditor, schema: string, name: string
   const isTaken =
     relation?.kind === 'table' ||
     relation?.kind === 'view' ||
-    (yield* editor.isNameTaken(schema, typeKeyName(name)));
+    (yield* editor.isNameTaken(schema, keyName('type', name)));
   if (isTaken) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `type "${name}" already exists`);
 }
 
 export function* alterType(editor: SchemaEditor, statement: AlterType): Steps<void> {
   const { name, change, isDomain = false } = statement;
-  const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+  const type = yield* editor.findType(name.schema, name.name);
   if (type === undefined) throw yield* notUserDefinedError(editor, statement);
   yield* editor.requireOwner(type);
   const wrongKind = (): SqlError => notOfKind(statement, typeDisplayName(editor, typeOf(type)));
@@ -165,8 +166,8 @@ function* moveType(editor: SchemaEditor, type: TypeDescriptor, move: ObjectMove)
   if (!isRenamed && schema === type.schema) return;
   yield* requireFreeTypeName(editor, schema, name);
   if (type.attributes !== undefined) yield* editor.requireFreeName(schema, name);
-  yield* editor.ports.catalog.removeName(type.schema, typeKeyName(type.name));
-  yield* editor.takeName(schema, typeKeyName(name), { kind: 'type', id: type.id });
+  yield* editor.ports.catalog.removeName(type.schema, keyName('type', type.name));
+  yield* editor.takeName(schema, keyName('type', name), { kind: 'type', id: type.id });
   yield* editor.writeType({ ...type, schema, name, version: type.version + 1 });
 }
 
@@ -180,7 +181,7 @@ export function* commentOnType(
   comment: string | undefined,
   { isDomain, constraint }: { readonly isDomain: boolean; readonly constraint?: string },
 ): Steps<void> {
-  const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+  const type = yield* editor.findType(name.schema, name.name);
   const other = type === undefined ? yield* builtInOrRowType(editor, name) : undefined;
   if (type === undefined && other === undefined) throw yield* missingType(editor, name);
   if (isDomain && type?.domain === undefined) throw notDomain(name);
@@ -218,7 +219,7 @@ export function* commentOnAttribute(
   attribute: string,
   comment: string | undefined,
 ): Steps<boolean> {
-  const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+  const type = yield* editor.findType(name.schema, name.name);
   if (type?.attributes === undefined) return false;
   yield* editor.requireOwner(type, { kind: 'relation', name: type.name });
   if (type.attributes.every((each) => each.name !== attribute)) {
@@ -289,7 +290,7 @@ function* findToDrop(
   name: QualifiedName,
   ifExists: boolean,
 ): Steps<TypeDescriptor | undefined> {
-  const found = yield* editor.findType(name.schema, typeKeyName(name.name));
+  const found = yield* editor.findType(name.schema, name.name);
   if (found !== undefined) return found;
   const { schema } = name;
   const hasSchema = schema === undefined || (yield* editor.ports.catalog.hasSchema(schema));

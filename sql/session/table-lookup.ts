@@ -2,49 +2,48 @@
  * Name resolution for a session. It serves the planner (`StatementNames`), the sequence functions, and statements that
  * have no plan, such as COPY, SHOW RANGES and SPLIT AT.
  */
-import { SqlError, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../src/base/steps.ts';
+import type { PrivilegesPort } from '../binder/access/access-log.ts';
 import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
+import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
+import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
 import type {
   Descriptor,
   RelationDescriptor,
   SequenceDescriptor,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
-import { asRelation, collationKeyName, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { keyNameOf, typeKeyName } from '../catalog/descriptors.ts';
-import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
-import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
-import type { PrivilegesPort } from '../binder/access/access-log.ts';
-import { requirePrivilege } from '../catalog/roles/relation-privileges.ts';
+import { asRelation, collationOfDescriptor } from '../catalog/descriptors.ts';
+import { readDescendants } from '../catalog/inheritance-tree.ts';
+import { keyName, keyNameOf } from '../catalog/namespaces.ts';
+import { databaseNamed } from '../catalog/roles/databases.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
+import { requirePrivilege } from '../catalog/roles/relation-privileges.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
+import type { FindConfiguration } from '../catalog/search-objects.ts';
+import { asConfiguration } from '../catalog/search-objects.ts';
 import { systemRelationAfterPath, systemRelationInPath } from '../catalog/system/system-table.ts';
+import { isTemporary, pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
+import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
 import { TxnCatalog } from '../catalog/txn-catalog.ts';
 import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
+import { SqlError, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { EvaluationWait } from '../exec/evaluation-wait.ts';
+import type { MaintenanceTarget } from '../parser/ast/ast-statement.ts';
+import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
+import { fullName, plainName, relationOfText } from '../parser/names/relation-names.ts';
 import { enumOidOf, hasTypeDefinition } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
-import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
-import type { MaintenanceTarget } from '../parser/ast/ast-statement.ts';
 import type { KnownSequence } from './sequences/sequence-numbers.ts';
-import type { SessionContext } from './session-context.ts';
 import type { SequenceNames } from './sequences/sequence-state.ts';
-import { fullName, plainName, relationOfText } from '../parser/names/relation-names.ts';
-import { EvaluationWait } from '../exec/evaluation-wait.ts';
-import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
-import { databaseNamed } from '../catalog/roles/databases.ts';
-import { readDescendants } from '../catalog/inheritance-tree.ts';
-import { isTemporary, pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { routineKeyName } from '../catalog/routines.ts';
-import type { FindConfiguration } from '../catalog/search-objects.ts';
-import { asConfiguration, configurationKeyName } from '../catalog/search-objects.ts';
-import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
+import type { SessionContext } from './session-context.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 /** Used in place of the index of an AS OF SYSTEM TIME clause to select the current catalog. */
@@ -111,7 +110,8 @@ export function* typesFor(ctx: SessionContext, type: TypeName): Steps<FindType> 
   const { schema, name } = type;
   yield* requireSchemaUsage(ctx, schema);
   const found =
-    (yield* findNamed(ctx, schema, typeKeyName(name))) ?? (yield* findRelation(ctx, schema, name));
+    (yield* findNamed(ctx, schema, keyName('type', name))) ??
+    (yield* findRelation(ctx, schema, name));
   return () => typeOfDescriptor(found);
 }
 
@@ -288,7 +288,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
 
   readonly type: FindType = (schema, name) => {
     this.#requireSchemaUsage(schema);
-    const found = this.#named(schema, typeKeyName(name)) ?? this.relation(schema, name);
+    const found = this.#named(schema, keyName('type', name)) ?? this.relation(schema, name);
     if (found !== undefined) this.dependOn(found);
     return typeOfDescriptor(found);
   };
@@ -299,14 +299,14 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
 
   readonly configuration: FindConfiguration = (schema, name) => {
     this.#requireSchemaUsage(schema);
-    const found = asConfiguration(this.#named(schema, configurationKeyName(name)));
+    const found = asConfiguration(this.#named(schema, keyName('text search configuration', name)));
     if (found !== undefined) this.dependOn(found);
     return found;
   };
 
   readonly collation: FindCollation = (schema, name) => {
     this.#requireSchemaUsage(schema);
-    const found = this.#named(schema, collationKeyName(name));
+    const found = this.#named(schema, keyName('collation', name));
     if (found?.kind !== 'collation') return undefined;
     this.#types.add(found);
     return collationOfDescriptor(found);
@@ -335,7 +335,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
     const schemas =
       schema === undefined ? pathOfRoutines(this.#ctx.settings.config.searchPath) : [schema];
     return schemas.flatMap((each) => {
-      const overloads = this.#named(each, routineKeyName(name));
+      const overloads = this.#named(each, keyName('routine', name));
       if (overloads?.kind !== 'overloads') return [];
       this.dependOn(overloads);
       return overloads.routineIds.flatMap((id) => {

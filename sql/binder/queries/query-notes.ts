@@ -8,7 +8,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { RelColumn } from '../../algebra/rel.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import type { RelationDescriptor, ViewUse } from '../../catalog/descriptors.ts';
-import { collationKeyName, columnsByName, typeKeyName } from '../../catalog/descriptors.ts';
+import { columnsByName } from '../../catalog/descriptors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type {
   ColumnRef,
@@ -33,10 +33,9 @@ import type { UserTypeName } from '../../types/user-types.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { routineKeyName } from '../../catalog/routines.ts';
 import type { ConfigurationDescriptor } from '../../catalog/search-objects.ts';
-import { configurationKeyName } from '../../catalog/search-objects.ts';
 import type { Scope, ScopeColumn } from '../scope.ts';
+import { keyName } from '../../catalog/namespaces.ts';
 
 export class QueryNotes {
   readonly #relations: {
@@ -194,13 +193,18 @@ export class QueryNotes {
   uses(): readonly ViewUse[] {
     const uses = new Map<number, ViewUse>();
     for (const [relationId, { schema, name }] of this.#collations) {
-      uses.set(relationId, { relationId, schema, name: collationKeyName(name), columns: [] });
+      uses.set(relationId, { relationId, schema, name: keyName('collation', name), columns: [] });
     }
     for (const [relationId, { schema, name }] of this.#routines) {
-      uses.set(relationId, { relationId, schema, name: routineKeyName(name), columns: [] });
+      uses.set(relationId, { relationId, schema, name: keyName('routine', name), columns: [] });
     }
     for (const [relationId, { schema, name }] of this.#configurations) {
-      uses.set(relationId, { relationId, schema, name: configurationKeyName(name), columns: [] });
+      uses.set(relationId, {
+        relationId,
+        schema,
+        name: keyName('text search configuration', name),
+        columns: [],
+      });
     }
     for (const { relation, columns } of this.#relations) {
       if (isSystemRelation(relation)) continue;
@@ -224,7 +228,7 @@ export class QueryNotes {
     // A relation may be both read and used as a row type. Types come last, so that a search by id finds the relation's
     // entry.
     const types = [...this.#types].map(([relationId, { schema, name }]): ViewUse => {
-      return { relationId, schema, name: typeKeyName(name), columns: [] };
+      return { relationId, schema, name: keyName('type', name), columns: [] };
     });
     return [...uses.values(), ...types];
   }

@@ -13,7 +13,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from '../../catalog/descriptors.ts';
-import { asRelation, columnsByName, typeKeyName } from '../../catalog/descriptors.ts';
+import { asRelation, columnsByName } from '../../catalog/descriptors.ts';
 import { findFunction } from '../function-lookup.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { writtenName } from '../schema-names.ts';
@@ -298,7 +298,7 @@ function* grantOnTypes(
   const builtIn: (readonly [number, string])[] = [];
   const own = [];
   for (const name of names) {
-    const type = yield* editor.findType(name.schema, typeKeyName(name.name));
+    const type = yield* editor.findType(name.schema, name.name);
     if (type !== undefined) own.push(type);
     else {
       const written = { ...name, modifiers: [], arrayDimensions: 0, intervalFields: undefined };

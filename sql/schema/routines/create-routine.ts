@@ -5,15 +5,24 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
-import { tryCoerce } from '../../binder/expressions/coerce.ts';
+import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { bindDeclaredType } from '../../binder/declared-types.ts';
+import { tryCoerce } from '../../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
 import { QueryNotes } from '../../binder/queries/query-notes.ts';
-import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { Scope } from '../../binder/scope.ts';
+import { parseKeyName } from '../../catalog/namespaces.ts';
 import type { ResolvedBody, RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
-import { ROUTINE_DEFAULTS, isInput, isOutput, isPolymorphic } from '../../catalog/routines.ts';
-import { inputTypes, isTriggerFunction, routineSignature } from '../../catalog/routines.ts';
+import {
+  ROUTINE_DEFAULTS,
+  isInput,
+  isOutput,
+  isPolymorphic,
+  inputTypes,
+  isTriggerFunction,
+  routineSignature,
+} from '../../catalog/routines.ts';
+import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -28,14 +37,14 @@ import {
   isArrayType,
   categoryOf,
   isUnknown,
+  withModifier,
+  withoutCollation,
 } from '../../types/sql-type.ts';
-import { withModifier, withoutCollation } from '../../types/sql-type.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { ownedByUser } from '../roles/owners.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { invalidDefinition, withOptions } from './routine-options.ts';
 import { addRoutine, areSameTypes, replaceRoutine, findSameSignature } from './stored-routines.ts';
-import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 
 type Signature = Pick<RoutineDescriptor, 'parameters' | 'result'>;
 
@@ -116,7 +125,7 @@ function* resolve(
   if (routine.schema === TEMPORARY_SCHEMA || routine.isSecurityDefiner) return body;
   // A permanent routine cannot depend on a temporary relation, so `pg_temp.t` refers to the calling session's table.
   const uses = body.uses.filter(
-    (use) => !isTemporaryId(use.relationId) || use.name.startsWith('\0'),
+    (use) => !isTemporaryId(use.relationId) || parseKeyName(use.name).namespace !== 'relation',
   );
   return { ...body, uses };
 }

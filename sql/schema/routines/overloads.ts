@@ -1,16 +1,16 @@
 /** Looks up the overloads of a routine name in the current transaction. */
 import type { Steps } from '../../../src/base/steps.ts';
+import { keyName } from '../../catalog/namespaces.ts';
 import type { OverloadsDescriptor, RoutineDescriptor } from '../../catalog/routines.ts';
-import { routineKeyName } from '../../catalog/routines.ts';
-import type { SchemaEditor } from '../schema-change.ts';
 import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
+import type { SchemaEditor } from '../schema-change.ts';
 
 export function* findOverloads(
   { ports: { catalog } }: SchemaEditor,
   schema: string,
   name: string,
 ): Steps<OverloadsDescriptor | undefined> {
-  const entry = yield* catalog.nameInTxn(schema, routineKeyName(name));
+  const entry = yield* catalog.nameInTxn(schema, keyName('routine', name));
   const found = entry && (yield* catalog.descriptorInTxn(entry.id));
   return found?.kind === 'overloads' ? found : undefined;
 }

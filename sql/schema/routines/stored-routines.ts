@@ -5,24 +5,20 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { systemOverloads } from '../../binder/calls/system-overloads.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import { calleeIds } from '../../catalog/derived-routines.ts';
 import type { ViewUse } from '../../catalog/descriptors.ts';
+import { keyName } from '../../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import {
-  inputTypes,
-  routineKeyName,
-  routineSignature,
-  usesOfRoutine,
-} from '../../catalog/routines.ts';
+import { inputTypes, routineSignature, usesOfRoutine } from '../../catalog/routines.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName, typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { calleeIds } from '../../catalog/derived-routines.ts';
 import { updateTriggerRoutineVersion } from '../triggers/stored-triggers.ts';
-import { propagateToCallers } from './routine-callers.ts';
 import { findOverloads, routinesInSchema } from './overloads.ts';
-import { systemOverloads } from '../../binder/calls/system-overloads.ts';
+import { propagateToCallers } from './routine-callers.ts';
 
 export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {
   return a.length === b.length && a.every((type, i) => typeOid(type) === typeOid(must(b[i])));
@@ -97,7 +93,7 @@ function* changeOverloads(
   const before = yield* findOverloads(editor, schema, name);
   const routineIds = change(before?.routineIds ?? []);
   const id = before?.id ?? (yield* editor.newObjectId(schema));
-  const key = routineKeyName(name);
+  const key = keyName('routine', name);
   if (routineIds.length === 0) {
     yield* remove(editor, id);
     yield* editor.ports.catalog.removeName(schema, key);

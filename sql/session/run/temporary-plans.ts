@@ -5,15 +5,15 @@
  */
 import type { CatalogCache } from '../../catalog/catalog-cache.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
-import { keyNameOf } from '../../catalog/descriptors.ts';
+import { keyNameOf } from '../../catalog/namespaces.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import { sharedTypeIds, withCurrentTypes } from '../../catalog/temporary/type-refresh.ts';
+import type { CacheMemory } from './cache-memory.ts';
 import type { PlanBasis } from './plan-cache.ts';
 import { PlanCache } from './plan-cache.ts';
 import { PointTexts } from './point-texts.ts';
 import { UnnamedStatements } from './unnamed-statements.ts';
-import { sharedTypeIds, withCurrentTypes } from '../../catalog/temporary/type-refresh.ts';
-import type { CacheMemory } from './cache-memory.ts';
 
 const PLANS_MAX = 256;
 
