@@ -9,7 +9,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Body, Command, PlStatement } from '../parser/plpgsql/ast-plpgsql.ts';
 import { withName } from '../parser/plpgsql/names.ts';
-import type { EnclosingRoutine } from '../parser/plpgsql/parse-body.ts';
+import type { EnclosingRoutine } from '../parser/plpgsql/commands.ts';
 import { parseBody } from '../parser/plpgsql/parse-body.ts';
 import { BOOL } from '../types/sql-type.ts';
 import { ANONYMOUS_ID } from './anonymous.ts';
@@ -18,10 +18,18 @@ import { Code } from './code.ts';
 import { compileBlock, compileCase, compileIf } from './compile-blocks.ts';
 import { compileClose, compileFetch, compileOpen } from './compile-cursors.ts';
 import { compileLoop } from './compile-loops.ts';
-import { compileAssert, compileDiagnostics } from './compile-messages.ts';
-import { compileRaise, compileRaiseAgain } from './compile-messages.ts';
-import { compileReturn, compileReturnNext, compileReturnQuery } from './compile-results.ts';
-import { outputsOf } from './compile-results.ts';
+import {
+  compileAssert,
+  compileDiagnostics,
+  compileRaise,
+  compileRaiseAgain,
+} from './compile-messages.ts';
+import {
+  compileReturn,
+  compileReturnNext,
+  compileReturnQuery,
+  outputsOf,
+} from './compile-results.ts';
 import { compileCall, compileEnd, compilePerform, compileSql } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
 import { Expression } from './expression.ts';

@@ -9,7 +9,17 @@ import { SELECT } from './body-reader.ts';
 import { readScroll } from './declarations.ts';
 import type { Variable } from './names.ts';
 import { findVariable } from './names.ts';
-import type { EnclosingRoutine } from './parse-body.ts';
+import type { Names } from './names.ts';
+
+/** The properties of the enclosing routine that affect how its body is parsed. */
+export interface EnclosingRoutine {
+  /** The predeclared variables, such as the parameters and FOUND. They occupy the first slots. */
+  readonly names: Names;
+  readonly slotCount: number;
+  /** 'value' if RETURN takes an expression. The other values give the reason why it takes none. */
+  readonly returns: 'value' | 'void' | 'procedure' | 'outputs';
+  readonly returnsSet: boolean;
+}
 
 const LEVELS = ['debug', 'log', 'info', 'notice', 'warning', 'exception'] as const;
 const RAISE_OPTIONS = 'errcode message detail hint column constraint datatype table schema'.split(

@@ -17,20 +17,10 @@ import type {
   Sql,
 } from './ast-plpgsql.ts';
 import { BodyReader, SELECT } from './body-reader.ts';
+import type { EnclosingRoutine } from './commands.ts';
 import { readCommand, readCursorCall, readDynamic, readSqlState } from './commands.ts';
 import { readDeclarations } from './declarations.ts';
-import type { Names } from './names.ts';
 import { findVariable, withName } from './names.ts';
-
-/** The properties of the enclosing routine that affect how its body is parsed. */
-export interface EnclosingRoutine {
-  /** The predeclared variables, such as the parameters and FOUND. They occupy the first slots. */
-  readonly names: Names;
-  readonly slotCount: number;
-  /** 'value' if RETURN takes an expression. The other values give the reason why it takes none. */
-  readonly returns: 'value' | 'void' | 'procedure' | 'outputs';
-  readonly returnsSet: boolean;
-}
 
 const ENDS = new Set(['end', 'else', 'elsif', 'elseif', 'when', 'exception', '']);
 /**
