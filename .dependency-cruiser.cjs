@@ -169,7 +169,10 @@ module.exports = {
       name: 'testing-takes-only-ports-of-the-simulator',
       severity: 'error',
       from: { path: '^src/testing/' },
-      to: { path: '^src/app/(sim|check)/', pathNot: '^src/app/sim/(world|memory-scratch)\\.ts' },
+      to: {
+        path: '^src/app/(sim|check)/',
+        pathNot: '^src/app/sim/(world|disk|memory-network|memory-scratch)\\.ts',
+      },
     },
     only(
       'client',

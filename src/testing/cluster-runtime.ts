@@ -5,8 +5,9 @@
  */
 import { must } from '../base/assert.ts';
 import type { Random } from '../base/env/env.ts';
+import { nodeId } from '../base/ids.ts';
 import { DatabaseError } from './database-error.ts';
-import { MemoryNetwork } from './memory-network.ts';
+import { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';
 import type { Storage, NodeEnvironment } from './node-run.ts';
 import { NodeRun, emptyStorage } from './node-run.ts';
@@ -48,7 +49,7 @@ export function emptyImage(size: number): Image {
 
 export class ClusterRuntime {
   readonly timeline: Timeline;
-  readonly network: MemoryNetwork;
+  readonly network: ClusterNetwork;
   readonly nodes: readonly number[];
   readonly #environment: NodeEnvironment;
   readonly #runs = new Map<number, NodeRun>();
@@ -69,8 +70,8 @@ export class ClusterRuntime {
     };
     this.#origin = image;
     this.timeline = new Timeline(pace, wallMs, onFatal);
-    this.network = new MemoryNetwork(this.timeline);
     this.nodes = image.storages.map((_, i) => i + 1);
+    this.network = new ClusterNetwork(this.timeline, this.nodes);
     this.#environment = {
       size: image.storages.length,
       timeline: this.timeline,
@@ -120,7 +121,7 @@ export class ClusterRuntime {
     this.#runs.delete(node);
     this.#crashed.set(node, { storage: run.storage(), sinceMs: this.timeline.clock.monotonicMs() });
     run.kill();
-    this.network.unplug(node);
+    this.network.disconnect(nodeId(node));
   }
 
   /** Restarts a crashed node. Does nothing if the node is running. */

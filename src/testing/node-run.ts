@@ -9,23 +9,23 @@ import type { StreamSocket } from '../base/env/sockets.ts';
 import type { NodeConfig, NodeSettings } from '../app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../app/node/config.ts';
 import { QuorateNode } from '../app/node/quorate-node.ts';
+import { SimDisk } from '../app/sim/disk.ts';
 import { MemoryScratch } from '../app/sim/memory-scratch.ts';
-import { silentLogger } from '../app/sim/world.ts';
+import { NO_USAGE, silentLogger, sleepWith } from '../app/sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
-import { MemoryDisk } from './memory-disk.ts';
-import type { MemoryNetwork } from './memory-network.ts';
+import type { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';
 import { MemorySocket } from './memory-socket.ts';
 import type { Timeline } from './timeline.ts';
 
 /** The complete durable state of a node. */
 export interface Storage {
-  readonly disk: MemoryDisk;
+  readonly disk: SimDisk;
   readonly engine: MemEngine;
   readonly roster: MembershipRecord | undefined;
 }
@@ -33,7 +33,7 @@ export interface Storage {
 export interface NodeEnvironment {
   readonly size: number;
   readonly timeline: Timeline;
-  readonly network: MemoryNetwork;
+  readonly network: ClusterNetwork;
   readonly random: Random;
   /** Called whenever the node writes to a client, which may acknowledge a commit. */
   readonly onAnswer: () => void;
@@ -52,25 +52,14 @@ const SETTINGS: NodeSettings = {
   maxClockAheadMs: Number.MAX_SAFE_INTEGER,
 };
 
-const NO_USAGE = {
-  rssBytes: 0,
-  heapUsedBytes: 0,
-  heapLimitBytes: 0,
-  externalBytes: 0,
-  disk: { freeBytes: 0, sizeBytes: 0 },
-  uptimeMs: 0,
-  gcLongest: [],
-  counters: {},
-};
-
 export function emptyStorage(): Storage {
-  return { disk: new MemoryDisk(), engine: new MemEngine(), roster: undefined };
+  return { disk: new SimDisk(), engine: new MemEngine(), roster: undefined };
 }
 
 export class NodeRun {
   readonly #id: number;
   readonly #environment: NodeEnvironment;
-  readonly #disk: MemoryDisk;
+  readonly #disk: SimDisk;
   readonly #engine: MemEngine;
   #membership: MembershipRecord | undefined;
   readonly #sockets = new Set<MemorySocket>();
@@ -205,7 +194,7 @@ export class NodeRun {
    * its successor's port.
    */
   #network(): Network {
-    const port = this.#environment.network.portOf(nodeId(this.#id));
+    const port = this.#environment.network.network(nodeId(this.#id));
     return {
       ...port,
       start: (handlers) => (this.#isAlive ? port.start(handlers) : Promise.resolve()),
@@ -226,19 +215,7 @@ export class NodeRun {
       after,
       defer: (task) => timeline.defer(this.#whileAlive(task)),
       deferLast: (task) => timeline.deferLast(this.#whileAlive(task)),
-      sleep: (delayMs, signal) =>
-        new Promise((resolve, reject) => {
-          const onAbort = (): void => {
-            timer.cancel();
-            if (this.#isAlive) reject(signal?.reason as Error);
-          };
-          const timer = after(delayMs, () => {
-            signal?.removeEventListener('abort', onAbort);
-            resolve();
-          });
-          if (signal?.aborted === true) onAbort();
-          else signal?.addEventListener('abort', onAbort, { once: true });
-        }),
+      sleep: sleepWith(after, () => this.#isAlive),
     };
   }
 }

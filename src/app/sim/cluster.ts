@@ -25,19 +25,7 @@ import { MemoryScratch } from './memory-scratch.ts';
 import { SimSwitch } from './switch.ts';
 import { TimedEngine } from './timed-engine.ts';
 import type { Delay, SimWorld } from './world.ts';
-import { SimClock, SimProcess } from './world.ts';
-
-/** Simulated nodes share one process, so they report no resource usage of their own. */
-const NO_USAGE = {
-  rssBytes: 0,
-  heapUsedBytes: 0,
-  heapLimitBytes: 0,
-  externalBytes: 0,
-  disk: { freeBytes: 0, sizeBytes: 0 },
-  uptimeMs: 0,
-  gcLongest: [],
-  counters: {},
-};
+import { NO_USAGE, SimClock, SimProcess } from './world.ts';
 
 const JOIN_MAX_MS = 10_000;
 /**

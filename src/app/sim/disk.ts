@@ -1,6 +1,6 @@
 /**
- * An in-memory disk with fault injection. A crash loses or tears unsynced writes at random. Writes and syncs can be
- * made to fail, bits can be flipped, and bytes erased.
+ * The in-memory disk of the simulator and of `quorate/testing`. It can inject faults. A crash loses or tears unsynced
+ * writes at random. Writes and syncs can be made to fail, bits can be flipped, and bytes erased.
  *
  * Durability is tracked per file. Creating, renaming and removing a file are atomic and immediately durable.
  * `beforeChange` can delay a rename or removal.
@@ -20,6 +20,19 @@ interface File {
   current: Buffer;
   /** Writes that are not durable yet, in the order in which they were made. */
   unsynced: Write[];
+  /** Whether the buffers may be shared, with each other or with another disk. They are copied before a change. */
+  isShared: boolean;
+}
+
+function fileOf(bytes: Buffer): File {
+  return { durable: bytes, current: bytes, unsynced: [], isShared: true };
+}
+
+function unshare(file: File): void {
+  if (!file.isShared) return;
+  file.durable = Buffer.from(file.durable);
+  file.current = Buffer.from(file.current);
+  file.isShared = false;
 }
 
 export class SimDisk implements Disk {
@@ -36,12 +49,12 @@ export class SimDisk implements Disk {
   /** Delays a rename or removal. If it returns undefined, the changes happen immediately and in call order. */
   beforeChange: Delay = () => undefined;
 
-  /** Returns a new disk with this disk's durable contents. */
+  /** Returns a new disk with this disk's durable contents. The copy is copy-on-write. */
   copy(): SimDisk {
     const copy = new SimDisk();
-    for (const [name, { durable }] of this.#files) {
-      const file = { durable: Buffer.from(durable), current: Buffer.from(durable), unsynced: [] };
-      copy.#files.set(name, file);
+    for (const [name, file] of this.#files) {
+      file.isShared = true;
+      copy.#files.set(name, fileOf(file.durable));
     }
     return copy;
   }
@@ -57,15 +70,13 @@ export class SimDisk implements Disk {
   }
 
   create(name: string, sizeBytes: number): Promise<DiskFile> {
-    const zeros = Buffer.alloc(sizeBytes);
-    const file: File = { durable: zeros, current: Buffer.from(zeros), unsynced: [] };
+    const file = fileOf(Buffer.alloc(sizeBytes));
     this.#files.set(name, file);
     return Promise.resolve(this.#handle(name, file));
   }
 
   replace(name: string, bytes: Uint8Array): Promise<void> {
-    const copy = Buffer.from(bytes);
-    this.#files.set(name, { durable: copy, current: Buffer.from(copy), unsynced: [] });
+    this.#files.set(name, fileOf(Buffer.from(bytes)));
     return Promise.resolve();
   }
 
@@ -107,6 +118,7 @@ export class SimDisk implements Disk {
   crash(random: Random, keepRate: number): void {
     this.#epoch++;
     for (const file of this.#files.values()) {
+      unshare(file);
       for (const { offset, bytes } of file.unsynced) {
         if (random.next() >= keepRate) continue;
         const from = random.next() < 0.5 ? 0 : random.int(0, bytes.length);
@@ -131,12 +143,15 @@ export class SimDisk implements Disk {
 
   #contents(name: string): Buffer[] {
     const file = this.#files.get(name);
-    return file === undefined ? [] : [file.durable, file.current];
+    if (file === undefined) return [];
+    unshare(file);
+    return [file.durable, file.current];
   }
 
   #write(file: File, offset: number, bytes: Uint8Array): Write {
     if (this.failWrites) throw new DiskError('disk_full', 'write failed');
     const write = { offset, bytes: Buffer.from(bytes) };
+    unshare(file);
     write.bytes.copy(file.current, offset);
     // A page cache does not keep overwritten unsynced data. Update the earlier writes so that a crash cannot bring that
     // data back.
@@ -156,6 +171,7 @@ export class SimDisk implements Disk {
     file.unsynced = file.unsynced.filter((write) => !writes.includes(write));
     if (this.failSyncs) throw new DiskError('disk_io', 'sync failed');
     this.syncs++;
+    unshare(file);
     for (const { offset, bytes } of writes) bytes.copy(file.durable, offset);
     return undefined;
   }

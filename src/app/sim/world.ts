@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers';
 import { must } from '../../base/assert.ts';
 import { Counters } from '../../base/counters.ts';
 import { EPOCH_UNIX_MS } from '../../base/timestamp.ts';
-import type { Clock, Env, Logger, Random, Scheduler } from '../../base/env/env.ts';
+import type { Clock, Env, Logger, Random, Scheduler, Timer } from '../../base/env/env.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;
@@ -39,6 +39,18 @@ export const silentLogger: Logger = {
   warn: () => undefined,
   error: () => undefined,
   child: () => silentLogger,
+};
+
+/** Simulated nodes share one process, so they report no resource usage of their own. */
+export const NO_USAGE = {
+  rssBytes: 0,
+  heapUsedBytes: 0,
+  heapLimitBytes: 0,
+  externalBytes: 0,
+  disk: { freeBytes: 0, sizeBytes: 0 },
+  uptimeMs: 0,
+  gcLongest: [],
+  counters: {},
 };
 
 export class SimWorld {
@@ -181,6 +193,23 @@ export class SimClock implements Clock {
   }
 }
 
+/** Implements `sleep` with a timer function. Once the process has died, an abort no longer rejects. */
+export function sleepWith(after: Scheduler['after'], isAlive: () => boolean): Scheduler['sleep'] {
+  return (delayMs, signal) =>
+    new Promise((resolve, reject) => {
+      const onAbort = (): void => {
+        timer.cancel();
+        if (isAlive()) reject(signal?.reason as Error);
+      };
+      const timer = after(delayMs, () => {
+        signal?.removeEventListener('abort', onAbort);
+        resolve();
+      });
+      if (signal?.aborted === true) onAbort();
+      else signal?.addEventListener('abort', onAbort, { once: true });
+    });
+}
+
 interface Task {
   fn: (() => void) | undefined;
 }
@@ -201,31 +230,17 @@ export class SimProcess {
 
   constructor(world: SimWorld, clock: SimClock) {
     this.#world = world;
-    const at = (delayMs: number, fn: () => void): Task => {
+    const at = (delayMs: number, fn: () => void): Timer => {
       const task: Task = { fn };
       world.after(delayMs, () => this.#run(task));
-      return task;
+      return { cancel: () => (task.fn = undefined) };
     };
+    const after: Scheduler['after'] = (delayMs, fn) => at(delayMs / clock.rate, fn);
     const scheduler: Scheduler = {
-      after: (delayMs, fn) => {
-        const task = at(delayMs / clock.rate, fn);
-        return { cancel: () => (task.fn = undefined) };
-      },
+      after,
       defer: (fn) => void at(0.01, fn),
       deferLast: (fn) => void at(0.011, fn),
-      sleep: (delayMs, signal) =>
-        new Promise((resolve, reject) => {
-          const onAbort = (): void => {
-            task.fn = undefined;
-            if (this.isAlive) reject(signal?.reason as Error);
-          };
-          const task = at(delayMs / clock.rate, () => {
-            signal?.removeEventListener('abort', onAbort);
-            resolve();
-          });
-          if (signal?.aborted === true) onAbort();
-          else signal?.addEventListener('abort', onAbort, { once: true });
-        }),
+      sleep: sleepWith(after, () => this.isAlive),
     };
     const counters = new Counters();
     this.env = { clock, random: world.random, scheduler, log: silentLogger, counters };

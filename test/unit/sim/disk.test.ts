@@ -18,3 +18,15 @@ it('after a crash, an unsynced write never overwrites a later synced one', async
   }
   expect([...left].sort()).toEqual(['..bb', '.abb']);
 });
+
+it('a disk and its copy do not see the later writes and faults of each other', async () => {
+  const disk = new SimDisk();
+  const file = await disk.create('file', 2);
+  await file.writeDurably(0, Buffer.from('aa'));
+  const [written, flipped, untouched] = [disk.copy(), disk.copy(), disk.copy()];
+  await file.writeDurably(0, Buffer.from('b'));
+  await (await written.open('file')).writeDurably(1, Buffer.from('c'));
+  flipped.flipBit('file', 0, 2);
+  const contents = [disk, written, flipped, untouched].map((each) => each.readAll('file'));
+  expect((await Promise.all(contents)).map(String)).toEqual(['ba', 'ac', 'ea', 'aa']);
+});

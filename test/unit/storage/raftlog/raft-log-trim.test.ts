@@ -4,14 +4,14 @@ import { rangeId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
-import { MemoryDisk } from '../../../../src/testing/memory-disk.ts';
+import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import type { LogOptions, OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
 import { ManualScheduler } from '../../../support/manual-scheduler.ts';
 
 const [BUSY, QUIET] = [rangeId(1), rangeId(2)];
 
-function open(disk: MemoryDisk, options: Partial<LogOptions> = {}): Promise<OpenedLog> {
+function open(disk: SimDisk, options: Partial<LogOptions> = {}): Promise<OpenedLog> {
   const ports = {
     scheduler: new ManualScheduler('automatic'),
     log: silentLogger,
@@ -34,7 +34,7 @@ function append(
 }
 
 it('keeps the live entries, votes and clock ceiling', async () => {
-  const disk = new MemoryDisk();
+  const disk = new SimDisk();
   const { store } = await open(disk);
   await store.append({ ranges: [], clockCeiling: 500 as Timestamp });
   await append(store, QUIET, 1, 10);
@@ -54,7 +54,7 @@ it('keeps the live entries, votes and clock ceiling', async () => {
 });
 
 it('makes smaller segments while the disk is short of space', async () => {
-  const disk = new MemoryDisk();
+  const disk = new SimDisk();
   const { store } = await open(disk, { segmentBytesMax: () => 1024 });
   await append(store, BUSY, 1, 10);
   const [name = ''] = await disk.list();
