@@ -6,6 +6,7 @@
  * This state is only in the leader's memory, and is rebuilt from the prepare records when a term begins. All methods
  * are synchronous.
  */
+import { lowerBound } from '../../src/base/collections/sorted-map.ts';
 import { ChurnMap } from '../../src/base/collections/churn-map.ts';
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
@@ -288,17 +289,4 @@ function writeOf(writes: readonly Write[], key: Key): Write | undefined {
     else high = middle;
   }
   return writes[low]?.key === key ? writes[low] : undefined;
-}
-
-/** Returns the index of the first key at or above `key`. */
-function lowerBound(keys: readonly Key[], key: Key): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const at = keys[middle];
-    if (at !== undefined && at < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

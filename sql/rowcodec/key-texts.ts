@@ -1,5 +1,5 @@
 /** Order-preserving key encoding of text and bytea values. See row-key.ts for the format. */
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import { ByteDecodeError, asBuffer } from '../../src/base/bytes.ts';
 import { complementText } from './key-numbers.ts';
 import type { KeyCursor } from './key-numbers.ts';
 
@@ -23,7 +23,7 @@ export function decodeKeyText(
 }
 
 export function encodeKeyBytes(value: Uint8Array): string {
-  const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).latin1Slice();
+  const text = asBuffer(value).latin1Slice();
   const escaped = text.replace(
     /[\x00-\x02]/g,
     (unit) => '\x02' + String.fromCharCode(unit.charCodeAt(0) + 3),

@@ -21,7 +21,7 @@
  * A malformed row throws `ByteDecodeError`. Unknown column ids are skipped. All encoders share one scratch buffer, so
  * they are synchronous and return copies.
  */
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import { ByteDecodeError, asBuffer } from '../../src/base/bytes.ts';
 import type { PackedValues } from '../../src/base/packed-rows.ts';
 import { assert } from '../../src/base/assert.ts';
 import type { Datum } from '../types/datum.ts';
@@ -111,9 +111,7 @@ export function compileRowDecoder(
     .sort((a, b) => a.id - b.id);
   assertAscendingIds(steps);
   return (value, out, start = 0, end = value.length) => {
-    const bytes = Buffer.isBuffer(value)
-      ? value
-      : Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    const bytes = asBuffer(value);
     if (start >= end || bytes[start] !== FORMAT) {
       throw new ByteDecodeError('unknown row format');
     }
@@ -132,7 +130,7 @@ export function compileRawDecoder(ids: readonly number[]): (value: Uint8Array) =
   const steps = ids.map((id, slot) => ({ id, slot, missing: false, read }));
   assertAscendingIds(steps);
   return (value) => {
-    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    const bytes = asBuffer(value);
     if (bytes[0] !== FORMAT) throw new ByteDecodeError('unknown row format');
     const out: Datum[] = [];
     decodeEntries(bytes, { start: 1, end: bytes.length }, steps, out);

@@ -3,6 +3,7 @@
  * are IEEE 754, dates and timestamps count from 2000-01-01, and `numeric` uses base-10,000 digits. A value that is too
  * short throws 08P01. A value that is too long or malformed throws 22P03.
  */
+import { asBuffer } from '../../src/base/bytes.ts';
 import type { ByteWriter } from '../../src/base/bytes.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { END_DATE_DAYS, MICROS_PER_DAY, MIN_DATE_DAYS } from './datetime/calendar.ts';
@@ -63,9 +64,7 @@ const GROUP = 10000n;
  * short, and 22P03 if it is too long or malformed.
  */
 export function decodeBinary(type: SqlType, value: Uint8Array, encoding = UTF8): Datum {
-  const bytes = Buffer.isBuffer(value)
-    ? value
-    : Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+  const bytes = asBuffer(value);
   switch (type.name) {
     case 'int4':
       expectLength(bytes, 4);

@@ -7,6 +7,7 @@
  * - Intervals compare by length, with 30 days to a month.
  * - Arrays compare element by element, with NULLs equal and last, then by length, then by dimensions.
  */
+import { asBuffer } from '../../src/base/bytes.ts';
 import { compareDecimals, decimalKey } from './numeric/decimal.ts';
 import type { Decimal } from './numeric/decimal.ts';
 import type { ArrayValue, Datum, Interval } from './datum.ts';
@@ -144,7 +145,7 @@ export function groupKey(type: SqlType, datum: Datum): string | number | bigint 
     case 'citext':
       return lowerCase(datum as string);
     case 'bytea':
-      return bytesAsBuffer(datum as Uint8Array).latin1Slice();
+      return asBuffer(datum as Uint8Array).latin1Slice();
     case 'interval':
       return intervalSpan(datum as Interval);
     case 'json':
@@ -240,7 +241,7 @@ export function compareFloats(a: number, b: number): number {
 }
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  return bytesAsBuffer(a).compare(b);
+  return asBuffer(a).compare(b);
 }
 
 function compareModule(type: SqlType): Comparator {
@@ -384,10 +385,4 @@ function compareTextDatums(a: Datum, b: Datum): number {
 
 function comparePrimitive<T extends number | bigint | string | boolean>(a: T, b: T): number {
   return a < b ? -1 : a > b ? 1 : 0;
-}
-
-function bytesAsBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -6,6 +6,7 @@
  * Identity is defined for all types, including those without an equality operator, such as `json`. Use it to decide
  * whether a value has changed or whether a cached result applies.
  */
+import { asBuffer } from '../../src/base/bytes.ts';
 import type { Datum, Row } from './datum.ts';
 
 /** Returns whether no expression can distinguish two datums. Both must have the same type. */
@@ -62,7 +63,7 @@ function listKey(values: Row): string {
 function valueKey(value: NonNullable<Datum>): string {
   if (typeof value !== 'object') return Object.is(value, -0) ? '-0' : String(value);
   if (value instanceof Uint8Array) {
-    return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1');
+    return asBuffer(value).toString('latin1');
   }
   if ('elements' in value) {
     return `${value.lengths.join()} ${value.lowerBounds.join()} ${listKey(value.elements)}`;

@@ -3,6 +3,7 @@
  * PostgreSQL's codes (22P02, 22003, 22001, 22007, 22008) and wording. The integer and string paths allocate only the
  * resulting value.
  */
+import { asBuffer } from '../../src/base/bytes.ts';
 import { SqlError, invalidTextRepresentation, notSupported } from '../errors/sql-error.ts';
 import {
   characterCount,
@@ -450,7 +451,7 @@ export function decodeHex(text: string): Uint8Array {
 }
 
 export function encodeBytea(bytes: Uint8Array, output: 'hex' | 'escape'): string {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const buffer = asBuffer(bytes);
   if (output === 'hex') return `\\x${buffer.toString('hex')}`;
   requireHeap(buffer.length * 8);
   const escape = (unit: string): string =>

@@ -26,6 +26,13 @@ const SHORT_TEXT = 16;
 /** Up to this many bytes, a loop is faster than the native copy, which first has to create a view. */
 const SHORT_COPY = 64;
 
+/** Views the bytes as a `Buffer`, without copying them. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
 /** Copies `source[from, to)` into `target` at offset `at`. Returns the offset after the copied bytes. */
 export function copyBytes(
   source: Buffer,
@@ -203,9 +210,7 @@ export class ByteReader {
   readonly #end: number;
 
   constructor(bytes: Uint8Array, offset = 0, end = bytes.length) {
-    this.#buffer = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#buffer = asBuffer(bytes);
     this.#offset = offset;
     this.#end = end;
   }

@@ -8,6 +8,7 @@
  * Memory use is two write buffers, the block cache, and about 1 MiB for each open cursor. Nothing is retried: after one
  * failed write LevelDB rejects all later writes, and the MVCC store above fails too.
  */
+import { asBuffer } from '../../src/base/bytes.ts';
 import { ClassicLevel } from 'classic-level';
 import type {
   BatchOptions,
@@ -231,12 +232,6 @@ class LevelCursor implements EngineCursor {
 
 function sizeOf(entries: readonly [Buffer, Buffer][]): number {
   return entries.reduce((size, [key, value]) => size + key.length + value.length, 0);
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 const CODES: Readonly<Record<string, EngineErrorCode>> = {

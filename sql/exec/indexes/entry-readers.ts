@@ -8,7 +8,8 @@ import type { Datum } from '../../types/datum.ts';
 import type { RowReader, TableCodec } from '../tables/table-codec.ts';
 import { IndexCodec, keyColumnsOf, ordinalOf } from '../tables/table-codec.ts';
 import { includedColumns } from '../../catalog/index-parts.ts';
-import { asBuffer, includedReader, piecesIn } from './entry-values.ts';
+import { asBuffer } from '../../../src/base/bytes.ts';
+import { includedReader, piecesIn } from './entry-values.ts';
 
 /**
  * Returns a reader that decodes the table columns `ordinals`, in that order, from entries of a secondary index. Each

@@ -47,10 +47,6 @@ export function includedReader(
     decode(bytes, out, endOfPieces(bytes, start), end);
 }
 
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-}
-
 function endOfPieces(bytes: Buffer, start: number): number {
   return start + HEAD_BYTES + bytes.readUInt32BE(start + 1);
 }

@@ -26,7 +26,8 @@ import { eachPart } from '../tables/packed-parts.ts';
 import type { FillPorts } from './sorted-fill.ts';
 import { fillSorted, isRetryableAbort } from './sorted-fill.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
-import { asBuffer, piecesIn } from './entry-values.ts';
+import { asBuffer } from '../../../src/base/bytes.ts';
+import { piecesIn } from './entry-values.ts';
 
 const BATCH_ROWS_MAX = 4000;
 const TXN_BYTES = 64 << 20;

@@ -39,7 +39,8 @@ import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.t
 import type { Datum, Row } from '../../types/datum.ts';
 import { invertedKeysOf } from '../indexes/inverted-keys.ts';
 import { generatorOf } from '../../compile/generated-values.ts';
-import { asBuffer, entryValueEncoder, piecesIn } from '../indexes/entry-values.ts';
+import { asBuffer } from '../../../src/base/bytes.ts';
+import { entryValueEncoder, piecesIn } from '../indexes/entry-values.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 
 export interface IndexEntry {

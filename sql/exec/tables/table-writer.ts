@@ -22,8 +22,8 @@ import {
   notNullViolation,
   uniqueViolation,
   viewViolation,
+  SqlError,
 } from '../../errors/sql-error.ts';
-import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
 import type { DetailContext, RowShapes } from '../constraints/constraint-details.ts';
@@ -35,7 +35,8 @@ import { codecOf } from './table-codec.ts';
 import { checkDirectRow } from './partition-routes.ts';
 import { isExclusion } from '../../catalog/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { asBuffer, piecesIn } from '../indexes/entry-values.ts';
+import { asBuffer } from '../../../src/base/bytes.ts';
+import { piecesIn } from '../indexes/entry-values.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 
 export interface CompiledCheck {

@@ -1,6 +1,7 @@
 /**
  * Functions on `text` and `bytea`. Positions are 1-based. Positions and lengths in text count characters (code points).
  */
+import { asBuffer } from '../../../src/base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import {
   characterCount,
@@ -307,7 +308,7 @@ function escapeBytes(bytes: Buffer): string {
 }
 
 function encodeBytes(bytes: Uint8Array, format: string): string {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const buffer = asBuffer(bytes);
   switch (format.toLowerCase()) {
     case 'hex':
       return buffer.toString('hex');

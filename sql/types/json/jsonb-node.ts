@@ -19,7 +19,7 @@
  *
  * Each value has exactly one encoding, except for trailing zeros after a decimal point (1.50).
  */
-import { ByteDecodeError, utf8Text } from '../../../src/base/bytes.ts';
+import { ByteDecodeError, utf8Text, asBuffer } from '../../../src/base/bytes.ts';
 import type { Datum } from '../datum.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';
@@ -87,11 +87,7 @@ export class JsonbNode implements JsonValue {
 
   static of(datum: Datum): JsonbNode {
     const bytes = datum as Uint8Array;
-    return new JsonbNode(
-      Buffer.isBuffer(bytes)
-        ? bytes
-        : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength),
-    );
+    return new JsonbNode(asBuffer(bytes));
   }
 
   /** The bytes of the whole document, shared by all its nodes. */

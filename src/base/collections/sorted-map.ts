@@ -165,7 +165,8 @@ function leafFor<V>(leaves: SortedMapState<V>, key: string): number {
   return low;
 }
 
-function lowerBound(keys: readonly string[], key: string): number {
+/** Returns the index of the first of the sorted `keys` that is at or above `key`. */
+export function lowerBound(keys: readonly string[], key: string): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {
