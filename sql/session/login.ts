@@ -2,8 +2,8 @@
  * Login checks: which users may start a session, and what their password is verified against.
  *
  * A user name that matches a role logs in as that role. Any other name acts as a superuser, if the client
- * authentication rules (src/app/pgwire/login) admit it without a role. By default they do so only for connections from the
- * node's own machine, and only while no rules are configured.
+ * authentication rules (src/app/pgwire/login) admit it without a role. By default they do so only for connections from
+ * the node's own machine, and only while no rules are configured.
  */
 import { run } from '../../src/base/steps.ts';
 import type { Steps } from '../../src/base/steps.ts';

@@ -1,7 +1,7 @@
 /**
  * Thresholds and batch sizes of the code paths for bulk data. Safety does not depend on them, and nodes need not agree
- * on them. The simulator overrides them with small values (src/app/sim/small-bulk.ts), so that a few rows exercise these
- * paths.
+ * on them. The simulator overrides them with small values (src/app/sim/small-bulk.ts), so that a few rows exercise
+ * these paths.
  */
 export interface BulkSizes {
   /** A transaction whose writes exceed this size stages them before the prepare, in parts of this size. */

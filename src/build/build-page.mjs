@@ -1,5 +1,5 @@
-// Builds the browser programs into dist/src/app/console/page. Each becomes one self-contained script and one style sheet.
-// This file is plain JavaScript, like setup.mjs, which runs the build.
+// Builds the browser programs into dist/src/app/console/page. Each becomes one self-contained script and one style
+// sheet. This file is plain JavaScript, like setup.mjs, which runs the build.
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';

@@ -1,7 +1,7 @@
 /**
- * An in-process `KvClient`, which serves as the executable specification of src/base/kv/kv-client.ts. It has MVCC versions
- * in a sorted map, snapshots by timestamp, FIFO locks with deadlock detection, read validation at commit, and schema
- * fences. Its range directory only records splits.
+ * An in-process `KvClient`, which serves as the executable specification of src/base/kv/kv-client.ts. It has MVCC
+ * versions in a sorted map, snapshots by timestamp, FIFO locks with deadlock detection, read validation at commit, and
+ * schema fences. Its range directory only records splits.
  *
  * A call returns synchronously unless it waits for a lock. With `isAsync`, every call returns a promise, so that tests
  * cover both code paths of the callers.

@@ -1,6 +1,6 @@
 /**
- * The protocol rule that mutation testing currently breaks, if any. Only the simulator (src/app/sim/mutants.ts) may set it,
- * which `.dependency-cruiser.cjs` enforces.
+ * The protocol rule that mutation testing currently breaks, if any. Only the simulator (src/app/sim/mutants.ts) may set
+ * it, which `.dependency-cruiser.cjs` enforces.
  */
 import type { Rule } from './mutant.ts';
 

@@ -1,7 +1,7 @@
 /**
- * `quorate check FILE`: checks whether a transaction history is strictly serializable. src/app/check/history.ts describes
- * the file format. The exit code is 0 if it is, 1 if it is not (the anomalies are printed), and 2 if the file is
- * missing or malformed.
+ * `quorate check FILE`: checks whether a transaction history is strictly serializable. src/app/check/history.ts
+ * describes the file format. The exit code is 0 if it is, 1 if it is not (the anomalies are printed), and 2 if the file
+ * is missing or malformed.
  */
 import fs from 'node:fs';
 import process from 'node:process';
