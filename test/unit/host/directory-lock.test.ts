@@ -42,7 +42,7 @@ const PREFIXES = [[], ['unshare', '-U', '-r', '-n']];
 it.each(PREFIXES)(
   'is released when its process exits, even if killed (%s ...)',
   async (...prefix) => {
-    const module = path.join(path.dirname(MAIN), 'directory-lock.js');
+    const module = path.join(path.dirname(MAIN), '../app/host/directory/directory-lock.js');
     const script = `
     import { lockDirectory } from ${JSON.stringify(module)};
     const lock = await lockDirectory(${JSON.stringify(dir)});
