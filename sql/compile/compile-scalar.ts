@@ -29,11 +29,24 @@ import { NO_ROW } from './frame.ts';
 import { costlyInvariants, oncePerExecution } from './invariants.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
 import { datumBytes } from '../types/datum-size.ts';
-import { guardedBinary, guardedCall, guardedCast, guardedUnary } from './large-values.ts';
+import {
+  factorOf,
+  guarded,
+  guardedBinary,
+  guardedCall,
+  guardedPair,
+  guardedCast,
+  guardedUnary,
+} from './large-values.ts';
 import { operandsOf } from '../algebra/walk.ts';
 import type { OffloaderOf } from './costly-calls.ts';
 import { bounded, costlyCallOf, offloading } from './costly-calls.ts';
-import type { BinaryImpl, ScalarImpl, UnaryImpl } from '../functions/function-types.ts';
+import type {
+  BinaryImpl,
+  ResolvedFunction,
+  ScalarImpl,
+  UnaryImpl,
+} from '../functions/function-types.ts';
 
 /**
  * The estimated memory that a plan keeps for each expression node: the bound node, its closure and its EXPLAIN text.
@@ -248,6 +261,15 @@ function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
   const right = compilePart(scalar.right, env);
   const { isStrict } = scalar.operator;
   const impl = binaryImpl(scalar, env);
+  return callingWithPair(impl, isStrict, left, right);
+}
+
+function callingWithPair(
+  impl: BinaryImpl,
+  isStrict: boolean,
+  left: Compiled,
+  right: Compiled,
+): Compiled {
   if (!isStrict) return (row, frame) => impl(left(row, frame), right(row, frame), frame.ctx);
   return (row, frame) => {
     const a = left(row, frame);
@@ -279,6 +301,9 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   const inline = guardedCall(scalar.fn);
   const impl = costlyImpl(scalar, inline, env) ?? inline;
   const body = scalar.body && compilePart(scalar.body, env);
+  const direct =
+    impl === inline && body === undefined ? compileDirectCall(scalar.fn, args) : undefined;
+  if (direct !== undefined) return direct;
   return (row, frame) => {
     const values: Datum[] = new Array<Datum>(args.length);
     let hasNull = false;
@@ -290,6 +315,24 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
     if (hasNull && isStrict) return null;
     if (body === undefined) return impl(values, frame.ctx);
     return body(row, { ...frame, parameters: values, memo: new Map() });
+  };
+}
+
+/** Compiles a call of a built-in function with one or two parameters so that it allocates no argument array. */
+function compileDirectCall(
+  { name, argTypes, isStrict, impl: { positional, arity } }: ResolvedFunction,
+  args: readonly Compiled[],
+): Compiled | undefined {
+  const [first, second] = args;
+  if (positional === undefined || first === undefined || args.length !== arity || arity > 2)
+    return undefined;
+  const factor = factorOf(name, argTypes);
+  if (second !== undefined)
+    return callingWithPair(guardedPair(positional, factor), isStrict, first, second);
+  const impl = guarded(positional, factor);
+  return (row, frame) => {
+    const value = first(row, frame);
+    return value === null && isStrict ? null : impl(value, frame.ctx);
   };
 }
 

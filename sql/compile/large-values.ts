@@ -6,6 +6,7 @@
 import { requireHeap } from '../errors/out-of-memory.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type {
+  BinaryImpl,
   BinaryOperator,
   ResolvedFunction,
   ResolvedSetFunction,
@@ -147,13 +148,11 @@ export function guardedRows(
   return fn.rows(values, ctx);
 }
 
-export function guardedBinary({
-  symbol,
-  leftType,
-  rightType,
-  impl,
-}: BinaryOperator): BinaryOperator['impl'] {
-  const factor = factorOf(symbol, [leftType, rightType]);
+export function guardedBinary({ symbol, leftType, rightType, impl }: BinaryOperator): BinaryImpl {
+  return guardedPair(impl, factorOf(symbol, [leftType, rightType]));
+}
+
+export function guardedPair(impl: BinaryImpl, factor: number): BinaryImpl {
   if (factor === 0) return impl;
   return (left, right, ctx) => {
     const bytes = reserve(datumBytes(left) + datumBytes(right), factor);
@@ -174,7 +173,7 @@ export function guardedCast<Context>(
   return guarded(apply, Math.min(factorOf('', [from]), CAST_FACTOR));
 }
 
-function guarded<Context>(
+export function guarded<Context>(
   apply: (value: Datum, ctx: Context) => Datum,
   factor: number,
 ): (value: Datum, ctx: Context) => Datum {

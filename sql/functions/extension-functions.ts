@@ -4,20 +4,19 @@
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { formatUuid } from '../types/text/characters.ts';
-import type { Datum } from '../types/datum.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
 import { entry } from './function-entry.ts';
-import type { FunctionEntry } from './function-entry.ts';
+import type { FunctionEntry, SetEntry } from './function-entry.ts';
 import { md5Hex } from './crypto/md5.ts';
 import { PASSWORD_FUNCTIONS } from './crypto/password-functions.ts';
 import { sha1 } from './crypto/sha1.ts';
 import { sha2 } from './crypto/sha2.ts';
 import { ARMOR_HEADERS, ENCRYPTION_FUNCTIONS } from './crypto/encryption-functions.ts';
-import type { SetEntry } from './set-functions.ts';
 import { TRIGRAM_GROUP } from './groups/trigrams.ts';
 import { isHstoreFunction } from './groups/hstore.ts';
 import { NORMAL_RAND, QUERYING_SETS } from './tablefunc/table-functions.ts';
+import { optional } from './signature.ts';
 
 const VOLATILE = { volatility: 'volatile' } as const;
 /** Time from the UUID epoch (1582-10-15) to PostgreSQL's epoch (2000-01-01), in units of 100 ns. */
@@ -43,15 +42,11 @@ function timeUuid(ctx: EvalContext): string {
   return uuidOf(bytes, 1);
 }
 
-function named(
-  hash: (message: Uint8Array) => Uint8Array,
-  version: number,
-): FunctionEntry['implFor'] {
-  return () =>
-    ([space, name]) => {
-      const head = Buffer.from((space as string).replaceAll('-', ''), 'hex');
-      return uuidOf(hash(Buffer.concat([head, Buffer.from(name as string, 'utf8')])), version);
-    };
+function named(hash: (message: Uint8Array) => Uint8Array, version: number) {
+  return (space: string, name: string): string => {
+    const head = Buffer.from(space.replaceAll('-', ''), 'hex');
+    return uuidOf(hash(Buffer.concat([head, Buffer.from(name, 'utf8')])), version);
+  };
 }
 
 function md5(message: Uint8Array): Uint8Array {
@@ -61,11 +56,11 @@ function md5(message: Uint8Array): Uint8Array {
 const SPACES = { dns: '0', url: '1', oid: '2', x500: '4' } as const;
 
 const UUIDS: readonly FunctionEntry[] = [
-  entry('uuid_generate_v1', [], UUID, (_args, ctx) => timeUuid(ctx), VOLATILE),
-  entry('uuid_generate_v1mc', [], UUID, (_args, ctx) => timeUuid(ctx), VOLATILE),
-  entry('uuid_generate_v4', [], UUID, (_args, ctx) => uuidOf(ctx.randomBytes(16), 4), VOLATILE),
-  entry('uuid_generate_v3', [UUID, TEXT], UUID, named(md5, 3)([])),
-  entry('uuid_generate_v5', [UUID, TEXT], UUID, named(sha1, 5)([])),
+  entry('uuid_generate_v1', [], UUID, (ctx) => timeUuid(ctx), VOLATILE),
+  entry('uuid_generate_v1mc', [], UUID, (ctx) => timeUuid(ctx), VOLATILE),
+  entry('uuid_generate_v4', [], UUID, (ctx) => uuidOf(ctx.randomBytes(16), 4), VOLATILE),
+  entry('uuid_generate_v3', [UUID, TEXT], UUID, named(md5, 3)),
+  entry('uuid_generate_v5', [UUID, TEXT], UUID, named(sha1, 5)),
   entry('uuid_nil', [], UUID, () => formatUuid(Buffer.alloc(16))),
   ...Object.entries(SPACES).map(([name, digit]) =>
     entry(`uuid_ns_${name}`, [], UUID, () => `6ba7b81${digit}-9dad-11d1-80b4-00c04fd430c8`),
@@ -86,14 +81,14 @@ const DIGESTS: Readonly<Record<string, Digest>> = {
   sha512: { hash: (message) => sha2(512, message), blockBytes: 128 },
 };
 
-function digestOf(name: Datum | undefined): Digest {
-  const found = DIGESTS[(name as string).toLowerCase()];
+function digestOf(name: string): Digest {
+  const found = DIGESTS[name.toLowerCase()];
   if (found !== undefined) return found;
-  throw new SqlError('22023', `Cannot use "${name as string}": No such hash algorithm`);
+  throw new SqlError('22023', `Cannot use "${name}": No such hash algorithm`);
 }
 
-function bytesOf(value: Datum | undefined): Uint8Array {
-  return typeof value === 'string' ? Buffer.from(value, 'utf8') : (value as Uint8Array);
+function bytesOf(value: string | Uint8Array): Uint8Array {
+  return typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
 }
 
 /** Computes an HMAC as specified in RFC 2104. */
@@ -106,10 +101,8 @@ function hmac({ hash, blockBytes }: Digest, key: Uint8Array, message: Uint8Array
 
 const CRYPTO: readonly FunctionEntry[] = [
   ...[TEXT, BYTEA].flatMap((type) => [
-    entry('digest', [type, TEXT], BYTEA, ([message, name]) =>
-      digestOf(name).hash(bytesOf(message)),
-    ),
-    entry('hmac', [type, type, TEXT], BYTEA, ([message, key, name]) =>
+    entry('digest', [type, TEXT], BYTEA, (message, name) => digestOf(name).hash(bytesOf(message))),
+    entry('hmac', [type, type, TEXT], BYTEA, (message, key, name) =>
       hmac(digestOf(name), bytesOf(key), bytesOf(message)),
     ),
   ]),
@@ -117,9 +110,9 @@ const CRYPTO: readonly FunctionEntry[] = [
     'gen_random_bytes',
     [INT4],
     BYTEA,
-    ([count], ctx) => {
-      if ((count as number) >= 1 && (count as number) <= RANDOM_BYTES_MAX) {
-        return ctx.randomBytes(count as number);
+    (count, ctx) => {
+      if (count >= 1 && count <= RANDOM_BYTES_MAX) {
+        return ctx.randomBytes(count);
       }
       throw new SqlError('22023', 'Length not in range');
     },
@@ -127,20 +120,26 @@ const CRYPTO: readonly FunctionEntry[] = [
   ),
 ];
 
-const RESETS: readonly FunctionEntry[] = [0, 1, 2, 3].map((count) => {
-  const reset = (args: readonly Datum[], ctx: EvalContext): Datum => {
-    ctx.serverRows('pg_stat_statements_reset', args);
+const RESET = entry(
+  'pg_stat_statements_reset',
+  [optional(OID), optional(OID), optional(INT8)],
+  VOID,
+  (user, database, query, ctx) => {
+    ctx.serverRows(
+      'pg_stat_statements_reset',
+      [user, database, query].filter((id) => id !== undefined),
+    );
     return '';
-  };
-  return entry('pg_stat_statements_reset', [OID, OID, INT8].slice(0, count), VOID, reset, VOLATILE);
-});
+  },
+  VOLATILE,
+);
 
 export const EXTENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ...UUIDS,
   ...CRYPTO,
   ...PASSWORD_FUNCTIONS,
   ...ENCRYPTION_FUNCTIONS,
-  ...RESETS,
+  RESET,
 ];
 export const EXTENSION_SETS: readonly SetEntry[] = [ARMOR_HEADERS, NORMAL_RAND, ...QUERYING_SETS];
 const NAMES: Readonly<Record<string, readonly { readonly name: string }[]>> = {

@@ -17,7 +17,12 @@ export type Volatility = 'immutable' | 'stable' | 'volatile';
 
 export type BinaryImpl = (left: Datum, right: Datum, ctx: EvalContext) => Datum;
 export type UnaryImpl = (value: Datum, ctx: EvalContext) => Datum;
-export type ScalarImpl = (args: readonly Datum[], ctx: EvalContext) => Datum;
+export interface ScalarImpl {
+  (args: readonly Datum[], ctx: EvalContext): Datum;
+  /** The same function without the array, if there is one. It takes `arity` arguments and then the context. */
+  readonly positional?: (...args: unknown[]) => Datum;
+  readonly arity?: number;
+}
 
 /**
  * An operator resolved for two operand types. An untyped operand (a parameter or literal) is coerced to `leftType` or

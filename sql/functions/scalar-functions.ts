@@ -21,7 +21,7 @@ import { castOrNone } from './operators/operators.ts';
 import { resolveResultType } from './polymorphic-types.ts';
 import { chooseOverload } from './resolve-overload.ts';
 import type { Candidate } from './resolve-overload.ts';
-import type { FunctionEntry } from './function-entry.ts';
+import type { Declaration, FunctionEntry, SetEntry } from './function-entry.ts';
 import type { ResolvedFunction, ResolvedSetFunction, Signature } from './function-types.ts';
 import { JSON_BUILDERS } from './json/json-build.ts';
 import { JSON_FUNCTIONS } from './json/json-functions.ts';
@@ -42,7 +42,6 @@ import { SESSION_FUNCTIONS } from './system/session-functions.ts';
 import { SIZE_FUNCTIONS } from './formatting/size-functions.ts';
 import { SERVER_SETS } from './system/server-sets.ts';
 import { SET_FUNCTIONS } from './set-functions.ts';
-import type { SetEntry } from './set-functions.ts';
 import { STATISTICS_FUNCTIONS } from './system/statistics-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from './system/stored-size-functions.ts';
 import { TEMPORAL_FUNCTIONS } from './datetime/temporal-functions.ts';
@@ -52,6 +51,7 @@ import { UNICODE_FUNCTIONS } from './text/unicode-functions.ts';
 import { withVariadicArray } from './variadic.ts';
 import { FUNCTION_GROUPS } from './groups/all-groups.ts';
 import { OPERATOR_FUNCTIONS } from './operators/operator-functions.ts';
+import { overloadsOf } from './function-entry.ts';
 
 const SCALARS = byName<FunctionEntry>([
   ...ARRAY_FUNCTIONS,
@@ -91,9 +91,9 @@ const SETS = byName([
   ...FUNCTION_GROUPS.flatMap(({ sets = [] }) => sets),
 ]);
 
-function byName<T extends { readonly name: string }>(entries: readonly T[]): Map<string, T[]> {
+function byName<T extends Declaration>(entries: readonly T[]): Map<string, T[]> {
   const map = new Map<string, T[]>();
-  for (const item of entries) {
+  for (const item of entries.flatMap(overloadsOf)) {
     const list = map.get(item.name);
     if (list === undefined) map.set(item.name, [item]);
     else list.push(item);
@@ -107,7 +107,7 @@ export function* functionSignatures(): Iterable<Signature & { readonly isSet: bo
   }
   for (const entries of SETS.values()) {
     for (const each of entries) {
-      yield { ...each, isStrict: each.isStrict !== false, isSet: true };
+      yield { ...each, isSet: true };
     }
   }
 }
@@ -172,7 +172,7 @@ export function resolveSetFunction(
   const strictly =
     (all: SetEntry['rows']): ResolvedSetFunction['rows'] =>
     (args, ctx) =>
-      overload.isStrict !== false && args.includes(null) ? [] : all(args, ctx);
+      overload.isStrict && args.includes(null) ? [] : all(args, ctx);
   return {
     name,
     argTypes: wanted,
@@ -196,7 +196,7 @@ export function isFunctionStyleCast(to: SqlType, argTypes: readonly SqlType[]): 
     : false;
 }
 
-function choose<T extends FunctionEntry | (typeof SET_FUNCTIONS)[number]>(
+function choose<T extends Declaration>(
   name: string,
   entries: readonly T[],
   argTypes: readonly SqlType[],

@@ -7,12 +7,13 @@ import type { FunctionEntry } from './function-entry.ts';
  * Converts a variadic overload into one whose last argument is an array. A non-variadic overload is returned unchanged.
  */
 export function withVariadicArray(entry: FunctionEntry): FunctionEntry {
-  const { variadicType, implFor, argTypes, ...rest } = entry;
+  const { variadicType, implFor, argTypes } = entry;
   if (variadicType === undefined) return entry;
   const arrayType = typeof variadicType === 'string' ? variadicType : arrayOf(variadicType);
   if (arrayType === undefined) return entry;
   return {
-    ...rest,
+    ...entry,
+    variadicType: undefined,
     argTypes: [...argTypes, arrayType],
     implFor: (types) => {
       const fixed = types.slice(0, -1);

@@ -4,6 +4,11 @@
 import type { Work } from '../../../src/base/work.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { EvalContext } from '../eval-context.ts';
+import type { ResolvedAggregate, Signature } from '../function-types.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type { NullOf, ResultOf, ValueOf } from '../signature.ts';
+import type { EntryOptions } from '../function-entry.ts';
+import type { DeclaredType } from '../polymorphic-types.ts';
 
 export type StepFloats<S> = (
   state: S,
@@ -37,9 +42,10 @@ export const STEPPED_NUMBER_MAX = 2 ** 52;
  */
 export type StepNumbers<S> = (states: readonly S[], numbers: Numbers, count: number) => void;
 
-export interface AggregateSteps<S> {
+/** Accumulates rows into a state `S`. `V` is the type of the arguments. */
+export interface Transitions<S, V> {
   readonly init: () => S;
-  readonly step: (state: S, value: Datum, second: Datum) => S;
+  readonly step: (state: S, value: V, second: V) => S;
   readonly stepNumbers?: StepNumbers<S>;
   readonly merge: (state: S, other: S) => S;
   /**
@@ -47,7 +53,61 @@ export interface AggregateSteps<S> {
    * then add their rows in order instead of merging partial states, so that they round exactly as in PostgreSQL.
    */
   readonly stepFloats?: StepFloats<S>;
+}
+
+export interface AggregateSteps<S, V = Datum, Result = Datum> extends Transitions<S, V> {
   /** A version of `final` that can yield, for results that may take long to compute. */
-  readonly finish?: (state: S, ctx: EvalContext) => Work<Datum>;
-  readonly final: (state: S, ctx: EvalContext) => Datum;
+  readonly finish?: (state: S, ctx: EvalContext) => Work<Result>;
+  readonly final: (state: S, ctx: EvalContext) => Result;
+}
+
+export interface AggregateEntry extends Signature {
+  readonly stepsFor: (argTypes: readonly SqlType[]) => AggregateSteps<unknown>;
+  readonly ofSorted?: ResolvedAggregate['ofSorted'];
+}
+
+/** The steps that fit a signature. Both arguments of a two-argument aggregate have the same TypeScript type. */
+type StepsOf<S, A, R, O> = AggregateSteps<S, ValueOf<A> | NullOf<O>, ResultOf<R>>;
+
+/** Declares an aggregate. Pass a function as `steps` if they depend on the argument types of the call. */
+export function aggregate<
+  S,
+  A extends DeclaredType,
+  R extends DeclaredType,
+  const O extends EntryOptions,
+>(
+  name: string,
+  argTypes: readonly A[],
+  resultType: R,
+  steps:
+    StepsOf<S, A, R, O> | ((argTypes: readonly [SqlType, ...SqlType[]]) => StepsOf<S, A, R, O>),
+  options?: O,
+): AggregateEntry {
+  const stepsFor = (
+    typeof steps === 'function' ? steps : () => steps
+  ) as AggregateEntry['stepsFor'];
+  return {
+    name,
+    argTypes,
+    resultType,
+    isStrict: options?.isStrict ?? true,
+    volatility: 'immutable',
+    stepsFor,
+  };
+}
+
+/** Builds the steps of an aggregate that folds its inputs with `combine`. */
+export function folding<T>(
+  combine: (a: T, b: T) => T | null,
+): AggregateSteps<{ value: T | null }, T, T | null> {
+  const step = (state: { value: T | null }, value: T | null): { value: T | null } => {
+    if (value !== null) state.value = state.value === null ? value : combine(state.value, value);
+    return state;
+  };
+  return {
+    init: () => ({ value: null }),
+    step,
+    merge: (state, other) => step(state, other.value),
+    final: (state) => state.value,
+  };
 }

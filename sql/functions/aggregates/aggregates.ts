@@ -6,7 +6,7 @@
 import type { Work } from '../../../src/base/work.ts';
 import { inParts } from '../../../src/base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { Datum, Interval } from '../../types/datum.ts';
+import type { Datum, Interval, Value } from '../../types/datum.ts';
 import {
   DECIMAL_NAN,
   DECIMAL_ZERO,
@@ -46,11 +46,10 @@ import {
   displayName,
 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { AggregateSteps } from './aggregate-steps.ts';
+import type { AggregateEntry, AggregateSteps, Transitions } from './aggregate-steps.ts';
 import { ARRAY_AGG_ARRAYS, ARRAY_AGG_VALUES } from './array-aggregate.ts';
 import { checkInt8 } from '../math/arithmetic.ts';
 import { BIG_SUM, COUNT, DECIMAL_SUM, INT_SUM, decimalSumOf, intSumOf } from './exact-sums.ts';
-import type { Best } from './extremes.ts';
 import { extreme } from './extremes.ts';
 import { FLOAT_STATS, floatSum } from './float-aggregates.ts';
 import type { FloatStats } from './float-aggregates.ts';
@@ -69,40 +68,25 @@ import { REGRESSION } from './regression.ts';
 import { chooseOverload } from '../resolve-overload.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import { TID } from '../../types/modules/positions.ts';
-
-interface AggregateEntry {
-  readonly argTypes: readonly DeclaredType[];
-  readonly resultType: DeclaredType;
-  readonly isStrict: boolean;
-  readonly stepsFor: (argTypes: readonly SqlType[]) => AggregateSteps<unknown>;
-  readonly ofSorted?: ResolvedAggregate['ofSorted'];
-}
+import { aggregate, folding } from './aggregate-steps.ts';
 
 const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg$/;
 const ENTRIES = new Map<string, AggregateEntry[]>();
 
-function define<S>(
-  name: string,
-  argTypes: readonly DeclaredType[],
-  resultType: DeclaredType,
-  steps: AggregateSteps<S> | ((argTypes: readonly SqlType[]) => AggregateSteps<S>),
-  isStrict = true,
-): void {
-  const entries = ENTRIES.get(name) ?? [];
-  const stepsFor = typeof steps === 'function' ? steps : (): AggregateSteps<S> => steps;
-  entries.push({
-    argTypes,
-    resultType,
-    isStrict,
-    stepsFor: stepsFor as AggregateEntry['stepsFor'],
-  });
-  ENTRIES.set(name, entries);
+function register(entry: AggregateEntry): void {
+  ENTRIES.set(entry.name, [...(ENTRIES.get(entry.name) ?? []), entry]);
 }
 
+const define: typeof aggregate = (...declaration) => {
+  const entry = aggregate(...declaration);
+  register(entry);
+  return entry;
+};
+
+const NOT_STRICT = { isStrict: false } as const;
+
 export function* aggregateSignatures(): Iterable<Signature> {
-  for (const [name, entries] of ENTRIES) {
-    for (const each of entries) yield { ...each, name, volatility: 'immutable' };
-  }
+  for (const entries of ENTRIES.values()) yield* entries;
   for (const [name, { resultType }] of HYPOTHETICAL_SETS) {
     const signature = { name, argTypes: [], variadicType: 'any', resultType } as const;
     yield { ...signature, isStrict: false, volatility: 'immutable' };
@@ -194,10 +178,9 @@ interface DecimalStats {
   squares: Decimal;
 }
 
-const DECIMAL_STATS: Omit<AggregateSteps<DecimalStats>, 'final'> = {
+const DECIMAL_STATS: Transitions<DecimalStats, Decimal> = {
   init: () => ({ count: 0, sum: DECIMAL_ZERO, squares: DECIMAL_ZERO }),
-  step: (state, value) => {
-    const x = value as Decimal;
+  step: (state, x) => {
     state.count++;
     state.sum = exactSum(state.sum, x);
     state.squares = exactSum(state.squares, exactProduct(x, x));
@@ -215,7 +198,7 @@ function decimalCount(count: number): Decimal {
   return decimalOfBigint(BigInt(count));
 }
 
-function average(sum: Decimal, count: number): Datum {
+function average(sum: Decimal, count: number): Decimal | null {
   return count === 0 ? null : divideDecimals(sum, decimalCount(count));
 }
 
@@ -262,10 +245,10 @@ interface IntervalSum {
 }
 
 function defineIntervalSums(): void {
-  const steps: Omit<AggregateSteps<IntervalSum>, 'final'> = {
+  const steps: Transitions<IntervalSum, Interval> = {
     init: () => ({ sum: { months: 0, days: 0, micros: 0n }, count: 0 }),
     step: (s, value) => {
-      s.sum = addIntervals(s.sum, value as Interval);
+      s.sum = addIntervals(s.sum, value);
       s.count++;
       return s;
     },
@@ -283,7 +266,7 @@ function defineIntervalSums(): void {
 }
 
 function defineExtremes(): void {
-  const types = [
+  const types: readonly DeclaredType[] = [
     INT2,
     INT4,
     INT8,
@@ -303,128 +286,75 @@ function defineExtremes(): void {
     XID8,
     TID,
     ...FUNCTION_GROUPS.flatMap(({ extremes = [] }) => extremes),
+    'anyarray',
+    'anyenum',
   ];
   for (const type of types) {
-    define('min', [type], type, ([given = type]) => extreme(given, -1));
-    define('max', [type], type, ([given = type]) => extreme(given, 1));
-  }
-  for (const type of ['anyarray', 'anyenum'] as const) {
-    define('min', [type], type, ([given = TEXT]) => extreme(given, -1));
-    define('max', [type], type, ([given = TEXT]) => extreme(given, 1));
+    define('min', [type], type, ([given]) => extreme(given, -1));
+    define('max', [type], type, ([given]) => extreme(given, 1));
   }
 }
 
 function defineBooleans(): void {
-  for (const [name, absorbing] of [
-    ['bool_and', false],
-    ['every', false],
-    ['bool_or', true],
-  ] as const) {
-    const step = (state: Best, value: Datum): Best => {
-      if (state.value !== absorbing) state.value = value;
-      return state;
-    };
-    define<Best>(name, [BOOL], BOOL, {
-      init: () => ({ value: null }),
-      step,
-      merge: (state, other) => (other.value === null ? state : step(state, other.value)),
-      final: (state) => state.value,
-    });
-  }
+  for (const name of ['bool_and', 'every'])
+    define(
+      name,
+      [BOOL],
+      BOOL,
+      folding<boolean>((a, b) => a && b),
+    );
+  define(
+    'bool_or',
+    [BOOL],
+    BOOL,
+    folding<boolean>((a, b) => a || b),
+  );
 }
 
-function defineBits(): void {
-  const ops = [
-    ['bit_and', 0],
-    ['bit_or', 1],
-    ['bit_xor', 2],
-  ] as const;
-  for (const [name, op] of ops) {
-    for (const type of [INT2, INT4, INT8]) {
-      const combine = (a: Datum, b: Datum): Datum => {
-        if (typeof a === 'bigint' && typeof b === 'bigint') return [a & b, a | b, a ^ b][op] ?? a;
-        const [x, y] = [a as number, b as number];
-        return [x & y, x | y, x ^ y][op] ?? a;
-      };
-      const step = (state: Best, value: Datum): Best => {
-        state.value = state.value === null ? value : combine(state.value, value);
-        return state;
-      };
-      define<Best>(name, [type], type, {
-        init: () => ({ value: null }),
-        step,
-        merge: (state, other) => (other.value === null ? state : step(state, other.value)),
-        final: (state) => state.value,
-      });
-    }
-  }
+function defineBits(
+  name: string,
+  small: (a: number, b: number) => number,
+  large: (a: bigint, b: bigint) => bigint,
+): void {
+  for (const type of [INT2, INT4]) define(name, [type], type, folding(small));
+  define(name, [INT8], INT8, folding(large));
 }
 
-interface Pieces {
-  parts: (string | Uint8Array)[];
+interface Pieces<T> {
+  parts: T[];
   hasRows: boolean;
   /** The delimiter passed with the first value. It is not output unless this state is merged after another. */
-  first: Datum;
+  first: T | null;
 }
 
-function joinedBy(
-  join: (parts: Pieces['parts']) => Pieces['parts'][number],
-): Pick<AggregateSteps<Pieces>, 'final' | 'finish'> {
-  return {
-    final: ({ hasRows, parts }) => (hasRows ? join(parts) : null),
-    finish: (state) => joinInParts(state, join),
-  };
-}
-
-function* joinInParts(
-  { hasRows, parts }: Pieces,
-  join: (parts: Pieces['parts']) => Pieces['parts'][number],
-): Work<Datum> {
-  const joined: Pieces['parts'] = [];
+function* joinInParts<T>({ hasRows, parts }: Pieces<T>, join: (parts: T[]) => T): Work<T | null> {
+  const joined: T[] = [];
   yield* inParts(parts.length, (from, to) => joined.push(join(parts.slice(from, to))));
   return hasRows ? join(joined) : null;
 }
 
-function defineStringAggregates(): void {
-  const steps: Omit<AggregateSteps<Pieces>, 'final'> = {
+function joining<T>(join: (parts: T[]) => T): AggregateSteps<Pieces<T>, T | null, T | null> {
+  return {
     init: () => ({ parts: [], hasRows: false, first: null }),
     step: (state, value, delimiter) => {
       if (value === null) return state;
       if (!state.hasRows) state.first = delimiter;
-      else if (delimiter !== null) state.parts.push(delimiter as string);
+      else if (delimiter !== null) state.parts.push(delimiter);
       state.hasRows = true;
-      state.parts.push(value as string);
+      state.parts.push(value);
       return state;
     },
     merge: (state, other) => {
       if (!other.hasRows) return state;
-      if (state.hasRows && other.first !== null) state.parts.push(other.first as string);
+      if (state.hasRows && other.first !== null) state.parts.push(other.first);
       if (!state.hasRows) state.first = other.first;
       state.hasRows = true;
       for (const part of other.parts) state.parts.push(part);
       return state;
     },
+    final: ({ hasRows, parts }) => (hasRows ? join(parts) : null),
+    finish: (state) => joinInParts(state, join),
   };
-  define(
-    'string_agg',
-    [TEXT, TEXT],
-    TEXT,
-    {
-      ...steps,
-      ...joinedBy((parts) => parts.join('')),
-    },
-    false,
-  );
-  define(
-    'string_agg',
-    [BYTEA, BYTEA],
-    BYTEA,
-    {
-      ...steps,
-      ...joinedBy((parts) => Buffer.concat(parts as Uint8Array[])),
-    },
-    false,
-  );
 }
 
 type Spread = 'pop' | 'samp';
@@ -466,8 +396,10 @@ function defineVariances(): void {
         },
       });
     }
-    for (const type of [INT2, INT4, INT8, NUMERIC]) {
-      const stats = type === NUMERIC ? DECIMAL_STATS : integerStats();
+    const defineExact = <T extends Value>(
+      type: SqlType<T>,
+      stats: Transitions<DecimalStats, T>,
+    ): void => {
       define(variance, [type], NUMERIC, { ...stats, final: (s) => decimalVariance(s, spread) });
       define(`stddev${suffix}`, [type], NUMERIC, {
         ...stats,
@@ -476,42 +408,71 @@ function defineVariances(): void {
           return value?.kind === 'finite' ? sqrtToScale(value, value.scale) : value;
         },
       });
-    }
+    };
+    for (const type of [INT2, INT4, INT8]) defineExact<number | bigint>(type, INTEGER_STATS);
+    defineExact(NUMERIC, DECIMAL_STATS);
   }
 }
 
-function integerStats(): Omit<AggregateSteps<DecimalStats>, 'final'> {
-  return {
-    ...DECIMAL_STATS,
-    step: (state, value, second) =>
-      DECIMAL_STATS.step(state, decimalOfBigint(BigInt(value as number | bigint)), second),
-  };
-}
+const INTEGER_STATS: Transitions<DecimalStats, number | bigint> = {
+  ...DECIMAL_STATS,
+  step: (state, value) => DECIMAL_STATS.step(state, decimalOfBigint(BigInt(value)), DECIMAL_ZERO),
+};
 
 define('count', [], INT8, COUNT);
 define('count', ['any'], INT8, COUNT);
 defineSums();
 defineExtremes();
 defineBooleans();
-defineBits();
-defineStringAggregates();
-define('array_agg', ['anynonarray'], 'anyarray', ARRAY_AGG_VALUES, false);
-define('array_agg', ['anyarray'], 'anyarray', ARRAY_AGG_ARRAYS, false);
-define('json_agg', ['anyelement'], JSON_TYPE, arrayAggregate, false);
-define('jsonb_agg', ['anyelement'], JSONB, arrayAggregateb, false);
-define('json_object_agg', ['any', 'any'], JSON_TYPE, objectAggregate, false);
-define('jsonb_object_agg', ['any', 'any'], JSONB, objectAggregateb, false);
+defineBits(
+  'bit_and',
+  (a, b) => a & b,
+  (a, b) => a & b,
+);
+defineBits(
+  'bit_or',
+  (a, b) => a | b,
+  (a, b) => a | b,
+);
+defineBits(
+  'bit_xor',
+  (a, b) => a ^ b,
+  (a, b) => a ^ b,
+);
+define(
+  'string_agg',
+  [TEXT, TEXT],
+  TEXT,
+  joining<string>((parts) => parts.join('')),
+  NOT_STRICT,
+);
+define(
+  'string_agg',
+  [BYTEA, BYTEA],
+  BYTEA,
+  joining<Uint8Array>((parts) => Buffer.concat(parts)),
+  NOT_STRICT,
+);
+define('array_agg', ['anynonarray'], 'anyarray', ARRAY_AGG_VALUES, NOT_STRICT);
+define('array_agg', ['anyarray'], 'anyarray', ARRAY_AGG_ARRAYS, NOT_STRICT);
+define('json_agg', ['anyelement'], JSON_TYPE, arrayAggregate, NOT_STRICT);
+define('jsonb_agg', ['anyelement'], JSONB, arrayAggregateb, NOT_STRICT);
+define('json_object_agg', ['any', 'any'], JSON_TYPE, objectAggregate, NOT_STRICT);
+define('jsonb_object_agg', ['any', 'any'], JSONB, objectAggregateb, NOT_STRICT);
 defineVariances();
-for (const { name, types, stepsFor } of FUNCTION_GROUPS.flatMap(
-  ({ aggregates = [] }) => aggregates,
-)) {
-  define(name, [types[0]], types[1], ([given = TEXT]) => stepsFor(given));
-}
+for (const { aggregates = [] } of FUNCTION_GROUPS) aggregates.forEach(register);
 for (const { name, argTypes, resultType, result } of ORDERED_SETS) {
   const stepsFor = (): AggregateSteps<unknown> => UNSTEPPED;
   const ofSorted = { isHypothetical: false, result };
-  const entries = ENTRIES.get(name) ?? [];
-  ENTRIES.set(name, [...entries, { argTypes, resultType, isStrict: true, stepsFor, ofSorted }]);
+  register({
+    name,
+    argTypes,
+    resultType,
+    isStrict: true,
+    volatility: 'immutable',
+    stepsFor,
+    ofSorted,
+  });
 }
 define('regr_count', [FLOAT8, FLOAT8], INT8, COUNT);
 for (const [name, steps] of REGRESSION) define(name, [FLOAT8, FLOAT8], FLOAT8, steps);

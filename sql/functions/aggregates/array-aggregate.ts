@@ -10,9 +10,9 @@ import type { AggregateSteps } from './aggregate-steps.ts';
 import { arrayOfArrays } from '../arrays/array-concatenation.ts';
 
 function collectingAggregate<T extends Datum>(
-  check: (first: T | undefined, next: Datum) => asserts next is T,
-  finish: (values: readonly T[]) => Datum,
-): AggregateSteps<T[]> {
+  check: (first: T | undefined, next: T | null) => asserts next is T,
+  finish: (values: readonly T[]) => ArrayValue | null,
+): AggregateSteps<T[], T | null, ArrayValue | null> {
   return {
     init: () => [],
     step: (values, next) => {
@@ -38,15 +38,18 @@ export const ARRAY_AGG_VALUES = collectingAggregate<Datum>(
 );
 export const ARRAY_AGG_ARRAYS = collectingAggregate<ArrayValue>(checkMember, arrayOfArrays);
 
-function checkMember(first: ArrayValue | undefined, next: Datum): asserts next is ArrayValue {
+function checkMember(
+  first: ArrayValue | undefined,
+  next: ArrayValue | null,
+): asserts next is ArrayValue {
   if (next === null) {
     throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'cannot accumulate null arrays');
   }
   const shapeOf = ({ lengths, lowerBounds }: ArrayValue): string =>
     [...lengths, ...lowerBounds].join();
-  const array = next as ArrayValue;
+
   const isFitting =
-    first === undefined ? array.lengths.length > 0 : shapeOf(array) === shapeOf(first);
+    first === undefined ? next.lengths.length > 0 : shapeOf(next) === shapeOf(first);
   if (isFitting) return;
   const what = first === undefined ? 'empty arrays' : 'arrays of different dimensionality';
   throw new SqlError(SQLSTATE.ARRAY_SUBSCRIPT_ERROR, `cannot accumulate ${what}`);

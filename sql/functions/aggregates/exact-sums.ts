@@ -5,14 +5,15 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
 import { DECIMAL_ZERO, addDecimals, makeDecimal } from '../../types/numeric/decimal.ts';
-import type { AggregateSteps } from './aggregate-steps.ts';
+import type { AggregateSteps, Transitions } from './aggregate-steps.ts';
 import { POWERS_OF_TEN, STEPPED_NUMBER_MAX } from './aggregate-steps.ts';
+import type { Datum } from '../../types/datum.ts';
 
 interface Count {
   count: number;
 }
 
-export const COUNT: AggregateSteps<Count> = {
+export const COUNT: AggregateSteps<Count, Datum, bigint> = {
   init: () => ({ count: 0 }),
   step: (state) => {
     state.count++;
@@ -50,9 +51,9 @@ function addInt(state: IntSum, value: number): IntSum {
   return state;
 }
 
-export const INT_SUM: Omit<AggregateSteps<IntSum>, 'final'> = {
+export const INT_SUM: Transitions<IntSum, number> = {
   init: () => ({ low: 0, high: 0n, count: 0 }),
-  step: (state, value) => addInt(state, value as number),
+  step: (state, value) => addInt(state, value),
   stepNumbers: (states, { values }, count) => {
     for (let i = 0; i < count; i++) {
       const value = values[i] ?? NaN;
@@ -67,10 +68,10 @@ export const INT_SUM: Omit<AggregateSteps<IntSum>, 'final'> = {
 };
 
 /** Sums `bigint` values directly into the `high` part of an `IntSum`. */
-export const BIG_SUM: Omit<AggregateSteps<IntSum>, 'final'> = {
+export const BIG_SUM: Transitions<IntSum, bigint> = {
   ...INT_SUM,
   step: (state, value) => {
-    state.high += value as bigint;
+    state.high += value;
     state.count++;
     return state;
   },
@@ -91,10 +92,10 @@ interface DecimalSum {
   count: number;
 }
 
-export const DECIMAL_SUM: Omit<AggregateSteps<DecimalSum>, 'final'> = {
+export const DECIMAL_SUM: Transitions<DecimalSum, Decimal> = {
   init: () => ({ high: DECIMAL_ZERO, low: 0, lowScale: 0, count: 0 }),
   step: (state, value) => {
-    state.high = addDecimals(state.high, value as Decimal);
+    state.high = addDecimals(state.high, value);
     state.count++;
     return state;
   },

@@ -3,21 +3,24 @@ import { must } from '../../../src/base/assert.ts';
 import { datumOf, formOf, numberOf, scaleOf } from '../math/exact-floats.ts';
 import type { NumberForm } from '../math/exact-floats.ts';
 import { comparatorFor } from '../../types/compare.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Datum, Value } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateSteps, StepNumbers } from './aggregate-steps.ts';
 import { POWERS_OF_TEN } from './aggregate-steps.ts';
 
-export interface Best {
-  value: Datum;
+interface Best<T> {
+  value: T | null;
 }
 
 /** `sign` is 1 for `max` and -1 for `min`. */
-export function extreme(type: SqlType, sign: 1 | -1): AggregateSteps<Best> {
+export function extreme<T extends Value>(
+  type: SqlType,
+  sign: 1 | -1,
+): AggregateSteps<Best<T>, T, T | null> {
   const compare = comparatorFor(type);
   // Among equal values the last one wins (1.50 after 1.5), except for character(n), where the first does.
   const isLast = type.name !== 'bpchar';
-  const step = (state: Best, value: Datum): Best => {
+  const step = <V extends Datum>(state: Best<V>, value: V): Best<V> => {
     const order = state.value === null ? 1 : compare(value, state.value) * sign;
     if (order > 0 || (order === 0 && isLast)) state.value = value;
     return state;
@@ -36,10 +39,10 @@ export function extreme(type: SqlType, sign: 1 | -1): AggregateSteps<Best> {
 function numberSteps(
   form: NumberForm,
   sign: number,
-  step: (state: Best, value: Datum) => Best,
-): StepNumbers<Best> {
+  step: (state: Best<Datum>, value: Datum) => unknown,
+): StepNumbers<Best<Datum>> {
   return (states, { values, scale, scales }, count) => {
-    let state: Best | undefined;
+    let state: Best<Datum> | undefined;
     /** The state's value in the scale of `values`, or NaN if it is NULL or has no such form. */
     let best = NaN;
     let bestScale = 0;

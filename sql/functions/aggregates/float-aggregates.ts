@@ -2,16 +2,16 @@
  * Floating-point sums and the statistics derived from them. Results must round as in PostgreSQL, which adds one row at
  * a time. Window frames are therefore summed from scratch instead of merged from partial states (see `stepFloats`).
  */
-import type { AggregateSteps, StepFloats } from './aggregate-steps.ts';
+import type { AggregateSteps, StepFloats, Transitions } from './aggregate-steps.ts';
 import { addFloats, singleFloat } from '../math/arithmetic.ts';
 
-export function floatSum(isSingle: boolean): AggregateSteps<FloatSum> {
+export function floatSum(isSingle: boolean): AggregateSteps<FloatSum, number, number | null> {
   const fit = isSingle ? singleFloat : (value: number): number => value;
-  const steps: Omit<AggregateSteps<FloatSum>, 'stepFloats'> = {
+  const steps: Omit<AggregateSteps<FloatSum, number, number | null>, 'stepFloats'> = {
     // Start at -0, so that a sum of only -0 values is -0.
     init: () => ({ count: 0, sum: -0 }),
     step: (state, value) => {
-      state.sum = fit(addFloats(state.sum, value as number));
+      state.sum = fit(addFloats(state.sum, value));
       state.count++;
       return state;
     },
@@ -47,10 +47,9 @@ export interface FloatStats extends FloatSum {
   squares: number;
 }
 
-const STATS: Omit<AggregateSteps<FloatStats>, 'final'> = {
+const STATS: Transitions<FloatStats, number> = {
   init: () => ({ count: 0, sum: 0, squares: 0 }),
-  step: (state, value) => {
-    const x = value as number;
+  step: (state, x) => {
     state.count++;
     state.sum = addFloats(state.sum, x);
     if (state.count > 1) {
@@ -73,7 +72,7 @@ const STATS: Omit<AggregateSteps<FloatStats>, 'final'> = {
   },
 };
 
-export const FLOAT_STATS: Omit<AggregateSteps<FloatStats>, 'final'> = {
+export const FLOAT_STATS: Transitions<FloatStats, number> = {
   ...STATS,
   stepFloats: (state, values, from, to) => {
     const [column = []] = values;
@@ -95,10 +94,10 @@ export const FLOAT_STATS: Omit<AggregateSteps<FloatStats>, 'final'> = {
  * Builds the slow path of `stepFloats`, which calls `step` for each row and so handles overflow errors and infinities
  * exactly.
  */
-export function oneByOne<S>(step: AggregateSteps<S>['step']): StepFloats<S> {
+export function oneByOne<S>(step: Transitions<S, number>['step']): StepFloats<S> {
   return (before, [first = [], second = []], from, to) => {
     let state = before;
-    for (let i = from; i < to; i++) state = step(state, first[i] ?? null, second[i] ?? null);
+    for (let i = from; i < to; i++) state = step(state, first[i] ?? 0, second[i] ?? 0);
     return state;
   };
 }

@@ -16,27 +16,30 @@ import {
 import { FLOAT8, INT8, INTERVAL, arrayOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
+import type { ResultOf, ValueOf } from '../signature.ts';
 
 /** An input row of a group. `keys` are its sort keys in comparable form, and `args` are its aggregated arguments. */
-export interface SortedRow {
+export interface SortedRow<V = Datum> {
   readonly keys: readonly Datum[];
-  readonly args: readonly Datum[];
+  readonly args: readonly V[];
 }
 
-export interface SortedGroup {
+export interface SortedGroup<Direct = Datum> {
   readonly count: number;
   /** The direct arguments. For a hypothetical-set aggregate, they are the sort keys of the hypothetical row. */
-  readonly direct: readonly Datum[];
+  readonly direct: readonly Direct[];
   readonly compare: (a: readonly Datum[], b: readonly Datum[]) => number;
 }
 
 /** Consumes the rows of one group in sort order. `index` starts at 0. */
-export interface SortedSteps {
-  readonly visit: (row: SortedRow, index: number) => void;
-  readonly result: () => Datum;
+export interface SortedSteps<V = Datum, Result = Datum> {
+  readonly visit: (row: SortedRow<V>, index: number) => void;
+  readonly result: () => Result;
 }
 
-export type OrderedSetImpl = (group: SortedGroup) => SortedSteps;
+export type OrderedSetImpl<Direct = Datum, V = Datum, Result = Datum> = (
+  group: SortedGroup<Direct>,
+) => SortedSteps<V, Result>;
 
 /** An overload of an ordered-set aggregate. `argTypes` lists the direct arguments first, then the aggregated ones. */
 interface OrderedSetEntry {
@@ -47,19 +50,19 @@ interface OrderedSetEntry {
   readonly result: OrderedSetImpl;
 }
 
-interface Percentile {
+interface Percentile<T> {
   /** Returns the indexes of the sorted rows that `value` needs. */
   readonly places: (fraction: number, count: number) => readonly number[];
-  readonly value: (fraction: number, count: number, at: (place: number) => Datum) => Datum;
+  readonly value: (fraction: number, count: number, at: (place: number) => T) => T;
 }
 
 /** `percentile_disc`: the first value whose cumulative share of the rows reaches the fraction. */
-const DISCRETE: Percentile = {
+const DISCRETE: Percentile<Value> = {
   places: (fraction, count) => [Math.max(1, Math.ceil(fraction * count)) - 1],
   value: (fraction, count, at) => at(DISCRETE.places(fraction, count)[0] ?? 0),
 };
 
-function between(mix: (low: Datum, high: Datum, part: number) => Datum): Percentile {
+function between<T>(mix: (low: T, high: T, part: number) => T): Percentile<T> {
   return {
     places: (fraction, count) => {
       const first = Math.floor(fraction * (count - 1));
@@ -73,53 +76,51 @@ function between(mix: (low: Datum, high: Datum, part: number) => Datum): Percent
   };
 }
 
-const BETWEEN_FLOATS = between((low, high, part) => {
-  return (low as number) + part * ((high as number) - (low as number));
+const BETWEEN_FLOATS = between<number>((low, high, part) => low + part * (high - low));
+
+const BETWEEN_INTERVALS = between<Interval>((low, high, part) => {
+  const distance = subtractIntervals(high, low);
+  return addIntervals(multiplyInterval(distance, part), low);
 });
 
-const BETWEEN_INTERVALS = between((low, high, part) => {
-  const distance = subtractIntervals(high as Interval, low as Interval);
-  return addIntervals(multiplyInterval(distance, part), low as Interval);
-});
-
-function checkFraction(fraction: Datum): void {
-  if (fraction === null || ((fraction as number) >= 0 && (fraction as number) <= 1)) return;
-  const message = `percentile value ${formatFloat4(fraction as number, 0)} is not between 0 and 1`;
+function checkFraction(fraction: number | null): void {
+  if (fraction === null || (fraction >= 0 && fraction <= 1)) return;
+  const message = `percentile value ${formatFloat4(fraction, 0)} is not between 0 and 1`;
   throw new SqlError(SQLSTATE.NUMERIC_VALUE_OUT_OF_RANGE, message);
 }
 
 /** Collects only the values at the row indexes that the requested percentiles need. */
-function picking(
-  { places, value }: Percentile,
+function picking<T>(
+  { places, value }: Percentile<T>,
   count: number,
-  fractions: readonly Datum[],
-): Pick<SortedSteps, 'visit'> & { readonly valueAt: (fraction: Datum) => Datum } {
+  fractions: readonly (number | null)[],
+): Pick<SortedSteps<T>, 'visit'> & { readonly valueAt: (fraction: number | null) => T | null } {
   fractions.forEach(checkFraction);
-  const wanted = new Set(
-    fractions.flatMap((each) => (each === null ? [] : places(each as number, count))),
-  );
-  const found = new Map<number, Datum>();
+  const wanted = new Set(fractions.flatMap((each) => (each === null ? [] : places(each, count))));
+  const found = new Map<number, T | undefined>();
   return {
     visit: ({ args }, index) => {
-      if (wanted.has(index)) found.set(index, args[0] ?? null);
+      if (wanted.has(index)) found.set(index, args[0]);
     },
     valueAt: (fraction) => {
       if (fraction === null || count === 0) return null;
-      return value(fraction as number, count, (place) => found.get(place) ?? null);
+      return value(fraction, count, (place) => must(found.get(place)));
     },
   };
 }
 
-function one(percentile: Percentile): OrderedSetImpl {
+function one<T>(percentile: Percentile<T>): OrderedSetImpl<number | null, T, T | null> {
   return ({ count, direct: [fraction = null] }) => {
     const { visit, valueAt } = picking(percentile, count, [fraction]);
     return { visit, result: () => valueAt(fraction) };
   };
 }
 
-function several(percentile: Percentile): OrderedSetImpl {
+function several<T extends Value>(
+  percentile: Percentile<T>,
+): OrderedSetImpl<ArrayValue<number | null> | null, T, ArrayValue | null> {
   return ({ count, direct: [given = null] }) => {
-    const fractions = count === 0 ? null : (given as ArrayValue | null);
+    const fractions = count === 0 ? null : given;
     const { visit, valueAt } = picking(percentile, count, fractions?.elements ?? []);
     return { visit, result: () => (fractions === null ? null : mapArray(fractions, valueAt)) };
   };
@@ -142,25 +143,37 @@ const mode: OrderedSetImpl = ({ compare }) => {
 const FLOATS = must(arrayOf(FLOAT8));
 
 export const ORDERED_SETS: readonly OrderedSetEntry[] = [
-  ...[
-    { type: FLOAT8, percentile: BETWEEN_FLOATS },
-    { type: INTERVAL, percentile: BETWEEN_INTERVALS },
-  ].flatMap(({ type, percentile }) => [
-    entry('percentile_cont', [FLOAT8, type], type, one(percentile)),
-    entry('percentile_cont', [FLOATS, type], must(arrayOf<Value>(type)), several(percentile)),
-  ]),
-  entry('percentile_disc', [FLOAT8, 'anyelement'], 'anyelement', one(DISCRETE)),
-  entry('percentile_disc', [FLOATS, 'anyelement'], 'anyarray', several(DISCRETE)),
-  entry('mode', ['anyelement'], 'anyelement', mode),
+  ...continuous(FLOAT8, BETWEEN_FLOATS),
+  ...continuous(INTERVAL, BETWEEN_INTERVALS),
+  orderedSet('percentile_disc', [FLOAT8, 'anyelement'], 'anyelement', one(DISCRETE)),
+  orderedSet('percentile_disc', [FLOATS, 'anyelement'], 'anyarray', several(DISCRETE)),
+  orderedSet('mode', ['anyelement'], 'anyelement', mode),
 ];
 
-function entry(
+function continuous<T extends Value>(
+  type: SqlType<T>,
+  percentile: Percentile<T>,
+): OrderedSetEntry[] {
+  return [
+    orderedSet('percentile_cont', [FLOAT8, type], type, one(percentile)),
+    orderedSet('percentile_cont', [FLOATS, type], must(arrayOf<Value>(type)), several(percentile)),
+  ];
+}
+
+/** Declares an ordered-set aggregate. Its direct argument may be NULL. Rows with a NULL argument are skipped. */
+function orderedSet<D extends DeclaredType, V extends DeclaredType, R extends DeclaredType>(
   name: string,
-  argTypes: readonly DeclaredType[],
-  resultType: DeclaredType,
-  result: OrderedSetImpl,
+  argTypes: readonly [V] | readonly [D, V],
+  resultType: R,
+  result: OrderedSetImpl<ValueOf<D> | null, ValueOf<V>, ResultOf<R>>,
 ): OrderedSetEntry {
-  return { name, argTypes, directCount: argTypes.length - 1, resultType, result };
+  return {
+    name,
+    argTypes,
+    directCount: argTypes.length - 1,
+    resultType,
+    result: result as OrderedSetImpl,
+  };
 }
 
 /**

@@ -3,7 +3,6 @@
  * dependent variable. As in PostgreSQL, sums of squared deviations are maintained with the Youngs-Cramer algorithm.
  */
 import { SqlError } from '../../errors/sql-error.ts';
-import type { Datum } from '../../types/datum.ts';
 import type { AggregateSteps } from './aggregate-steps.ts';
 import { oneByOne } from './float-aggregates.ts';
 
@@ -16,8 +15,7 @@ interface Pairs {
   products: number;
 }
 
-function step(state: Pairs, first: Datum, second: Datum): Pairs {
-  const [y, x] = [first as number, second as number];
+function step(state: Pairs, y: number, x: number): Pairs {
   const before = { ...state };
   state.count++;
   state.sumX += x;
@@ -72,7 +70,10 @@ function merge(state: Pairs, other: Pairs): Pairs {
 }
 
 /** Builds an aggregate whose result is NULL for fewer than `least` pairs. */
-function steps(final: (state: Pairs) => Datum, least = 1): AggregateSteps<Pairs> {
+function steps(
+  final: (state: Pairs) => number | null,
+  least = 1,
+): AggregateSteps<Pairs, number, number | null> {
   return {
     init: () => ({ count: 0, sumX: 0, sumY: 0, squaresX: 0, squaresY: 0, products: 0 }),
     step,
@@ -83,7 +84,10 @@ function steps(final: (state: Pairs) => Datum, least = 1): AggregateSteps<Pairs>
 }
 
 /** The regression aggregates by name. All return `double precision`. */
-export const REGRESSION: readonly (readonly [name: string, steps: AggregateSteps<Pairs>])[] = [
+export const REGRESSION: readonly (readonly [
+  name: string,
+  steps: AggregateSteps<Pairs, number, number | null>,
+])[] = [
   ['covar_pop', steps((s) => s.products / s.count)],
   ['covar_samp', steps((s) => s.products / (s.count - 1), 2)],
   [

@@ -88,10 +88,12 @@ function incompatible(detail: string): SqlError {
  * or NULL; the result is then empty.
  */
 export function arrayOfArrays(members: readonly (ArrayValue | null)[]): ArrayValue {
-  const filled = members.filter((member) => member !== null && member.lengths.length > 0);
-  const [first] = filled as readonly ArrayValue[];
+  const filled = members
+    .filter((member) => member !== null)
+    .filter((member) => member.lengths.length > 0);
+  const [first] = filled;
   if (first === undefined) return EMPTY_ARRAY;
-  const isFitting = (filled as readonly ArrayValue[]).every(
+  const isFitting = filled.every(
     ({ lengths, lowerBounds }) =>
       isSame(lengths, first.lengths) && isSame(lowerBounds, first.lowerBounds),
   );
@@ -105,6 +107,6 @@ export function arrayOfArrays(members: readonly (ArrayValue | null)[]): ArrayVal
   const lowerBounds = [1, ...first.lowerBounds];
   if (lengths.length > MAX_DIMENSIONS) throw tooManyDimensions(lengths.length);
   countElements(lengths, lowerBounds);
-  const elements = (filled as readonly ArrayValue[]).flatMap((member) => member.elements);
+  const elements = filled.flatMap((member) => member.elements);
   return { lengths, lowerBounds, elements };
 }

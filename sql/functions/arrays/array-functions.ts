@@ -21,13 +21,15 @@ import { concatenate, withElement } from './array-concatenation.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import type { DeclaredType } from '../polymorphic-types.ts';
 import { sliceOf } from './subscripts.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { must } from '../../../src/base/assert.ts';
+import { optional } from '../signature.ts';
 
 type MaybeArray = ArrayValue | null;
 
-const INT4_ARRAY = arrayOf(INT4) as SqlType;
+const INT4_ARRAY = must(arrayOf(INT4));
+const NOT_STRICT = { isStrict: false } as const;
 
 // -- dimensions ---------------------------------------------------------------------------------------------------
 
@@ -45,13 +47,13 @@ export function dimensionOf(
 }
 
 function ofDimension(name: string, valueOf: (dimension: Dimension) => number): FunctionEntry {
-  return entry(name, ['anyarray', INT4], INT4, ([array, number]) => {
-    const dimension = dimensionOf(array as ArrayValue, number as number);
+  return entry(name, ['anyarray', INT4], INT4, (array, number) => {
+    const dimension = dimensionOf(array, number);
     return dimension === undefined ? null : valueOf(dimension);
   });
 }
 
-function formatDimensions({ lengths, lowerBounds }: ArrayValue): Datum {
+function formatDimensions({ lengths, lowerBounds }: ArrayValue): string | null {
   if (lengths.length === 0) return null;
   return lengths
     .map((length, i) => `[${lowerBounds[i] ?? 1}:${(lowerBounds[i] ?? 1) + length - 1}]`)
@@ -62,14 +64,9 @@ const DIMENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ofDimension('array_length', ({ length }) => length),
   ofDimension('array_lower', ({ lower }) => lower),
   ofDimension('array_upper', ({ length, lower }) => lower + length - 1),
-  entry('array_dims', ['anyarray'], TEXT, ([array]) => formatDimensions(array as ArrayValue)),
-  entry(
-    'array_ndims',
-    ['anyarray'],
-    INT4,
-    ([array]) => (array as ArrayValue).lengths.length || null,
-  ),
-  entry('cardinality', ['anyarray'], INT4, ([array]) => (array as ArrayValue).elements.length),
+  entry('array_dims', ['anyarray'], TEXT, (array) => formatDimensions(array)),
+  entry('array_ndims', ['anyarray'], INT4, (array) => array.lengths.length || null),
+  entry('cardinality', ['anyarray'], INT4, (array) => array.elements.length),
 ];
 
 // -- elements -----------------------------------------------------------------------------------------------------
@@ -83,19 +80,15 @@ function finder(array: SqlType): (wanted: Datum) => (element: Datum) => boolean 
 
 type Finder = ReturnType<typeof finder>;
 
-/** Defines a function that searches an array for a value. It is not strict, because that value may be NULL. */
-function searchFunction(
-  name: string,
-  rest: readonly DeclaredType[],
-  result: DeclaredType,
-  compute: (find: Finder, array: ArrayValue, args: readonly Datum[]) => Datum,
-): FunctionEntry {
-  const argTypes = ['anycompatiblearray', 'anycompatible', ...rest] as const;
-  const implFor: FunctionEntry['implFor'] = ([type]) => {
-    const find = finder(type as SqlType);
-    return ([array, ...args]) => (array === null ? null : compute(find, array as ArrayValue, args));
+/** Builds a function that searches an array for `wanted`. It returns NULL for a NULL array. */
+function searching<More, Result>(
+  compute: (find: Finder, array: ArrayValue, wanted: Datum, more: More) => Result,
+) {
+  return ([type]: readonly [SqlType, ...SqlType[]]) => {
+    const find = finder(type);
+    return (array: MaybeArray, wanted: Datum, more: More): Result | null =>
+      array === null ? null : compute(find, array, wanted, more);
   };
-  return typedEntry(name, argTypes, result, implFor, { isStrict: false });
 }
 
 function refuseDimensions({ lengths }: ArrayValue, what: string): void {
@@ -109,8 +102,9 @@ function refuseDimensions({ lengths }: ArrayValue, what: string): void {
 function positionOf(
   find: Finder,
   array: ArrayValue,
-  [wanted = null, start]: readonly Datum[],
-): Datum {
+  wanted: Datum,
+  start: number | null | undefined,
+): number | null {
   refuseDimensions(array, 'searching for elements in');
   if (array.elements.length === 0 || (wanted === null && !array.elements.includes(null))) {
     return null;
@@ -119,20 +113,20 @@ function positionOf(
     throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'initial position must not be null');
   }
   const [lower = 1] = array.lowerBounds;
-  const from = start === undefined ? 0 : Math.max(0, (start as number) - lower);
+  const from = start === undefined ? 0 : Math.max(0, start - lower);
   const isWanted = find(wanted);
   const at = array.elements.findIndex((element, i) => i >= from && isWanted(element));
   return at < 0 ? null : at + lower;
 }
 
-function positionsOf(find: Finder, array: ArrayValue, [wanted = null]: readonly Datum[]): Datum {
+function positionsOf(find: Finder, array: ArrayValue, wanted: Datum): ArrayValue {
   refuseDimensions(array, 'searching for elements in');
   const [lower = 1] = array.lowerBounds;
   const isWanted = find(wanted);
   return listArray(array.elements.flatMap((element, i) => (isWanted(element) ? [i + lower] : [])));
 }
 
-function without(find: Finder, array: ArrayValue, [unwanted = null]: readonly Datum[]): Datum {
+function without(find: Finder, array: ArrayValue, unwanted: Datum): ArrayValue {
   refuseDimensions(array, 'removing elements from');
   const isUnwanted = find(unwanted);
   return listArray(
@@ -141,49 +135,54 @@ function without(find: Finder, array: ArrayValue, [unwanted = null]: readonly Da
   );
 }
 
-function replaced(
-  find: Finder,
-  array: ArrayValue,
-  [old = null, by = null]: readonly Datum[],
-): Datum {
+function replaced(find: Finder, array: ArrayValue, old: Datum, by: Datum): ArrayValue {
   const isOld = find(old);
   return mapArray(array, (element) => (isOld(element) ? by : element));
 }
 
-const EACH_END = [
-  { name: 'array_append', end: 'last', argTypes: ['anycompatiblearray', 'anycompatible'] },
-  { name: 'array_prepend', end: 'first', argTypes: ['anycompatible', 'anycompatiblearray'] },
-] as const;
+const SEARCH = ['anycompatiblearray', 'anycompatible'] as const;
 
 const ELEMENT_FUNCTIONS: readonly FunctionEntry[] = [
-  searchFunction('array_position', [], INT4, positionOf),
-  searchFunction('array_position', [INT4], INT4, positionOf),
-  searchFunction('array_positions', [], INT4_ARRAY, positionsOf),
-  searchFunction('array_remove', [], 'anycompatiblearray', without),
-  searchFunction('array_replace', ['anycompatible'], 'anycompatiblearray', replaced),
-  ...EACH_END.map(({ name, end, argTypes }) =>
-    entry(
-      name,
-      argTypes,
-      'anycompatiblearray',
-      (args) => {
-        const [array, element = null] = end === 'last' ? args : args.toReversed();
-        return withElement(array as MaybeArray, element, end);
-      },
-      { isStrict: false },
-    ),
+  typedEntry(
+    'array_position',
+    [...SEARCH, optional(INT4)],
+    INT4,
+    searching(positionOf),
+    NOT_STRICT,
+  ),
+  typedEntry('array_positions', SEARCH, INT4_ARRAY, searching(positionsOf), NOT_STRICT),
+  typedEntry('array_remove', SEARCH, 'anycompatiblearray', searching(without), NOT_STRICT),
+  typedEntry(
+    'array_replace',
+    [...SEARCH, 'anycompatible'],
+    'anycompatiblearray',
+    searching(replaced),
+    NOT_STRICT,
+  ),
+  entry(
+    'array_append',
+    ['anycompatiblearray', 'anycompatible'],
+    'anycompatiblearray',
+    (array, element) => withElement(array, element, 'last'),
+    NOT_STRICT,
+  ),
+  entry(
+    'array_prepend',
+    ['anycompatible', 'anycompatiblearray'],
+    'anycompatiblearray',
+    (element, array) => withElement(array, element, 'first'),
+    NOT_STRICT,
   ),
   entry(
     'array_cat',
     ['anycompatiblearray', 'anycompatiblearray'],
     'anycompatiblearray',
-    ([left, right]) => concatenate(left as MaybeArray, right as MaybeArray),
+    (left, right) => concatenate(left, right),
     { isStrict: false },
   ),
-  entry('trim_array', ['anyarray', INT4], 'anyarray', ([value, count]) => {
-    const array = value as ArrayValue;
+  entry('trim_array', ['anyarray', INT4], 'anyarray', (array, trimmed) => {
     const { length, lower } = dimensionOf(array, 1) ?? { length: 0, lower: 1 };
-    const trimmed = count as number;
+
     if (trimmed < 0 || trimmed > length) {
       const message = `number of elements to trim must be between 0 and ${length}`;
       throw new SqlError(SQLSTATE.ARRAY_SUBSCRIPT_ERROR, message);
@@ -194,9 +193,12 @@ const ELEMENT_FUNCTIONS: readonly FunctionEntry[] = [
 
 // -- construction and output --------------------------------------------------------------------------------------
 
-function filled([value = null, ...shape]: readonly Datum[]): Datum {
-  const [dimensions, bounds] = shape as (MaybeArray | undefined)[];
-  if (dimensions === null || dimensions === undefined || bounds === null) {
+function filled(
+  value: Datum,
+  dimensions: ArrayValue<number | null> | null,
+  bounds: ArrayValue<number | null> | null | undefined,
+): ArrayValue {
+  if (dimensions === null || bounds === null) {
     throw nullNotAllowed('dimension array or low bound array cannot be null');
   }
   const lengths = numbersOf(dimensions);
@@ -210,10 +212,10 @@ function filled([value = null, ...shape]: readonly Datum[]): Datum {
   return { lengths, lowerBounds, elements: new Array<Datum>(count).fill(value) };
 }
 
-function numbersOf({ lengths, elements }: ArrayValue): readonly number[] {
+function numbersOf({ lengths, elements }: ArrayValue<number | null>): readonly number[] {
   if (lengths.length > 1) throw wrongSubscripts('Dimension array must be one dimensional.');
-  if (elements.includes(null)) throw nullNotAllowed('dimension values cannot be null');
-  return elements as readonly number[];
+  if (elements.every((element) => element !== null)) return elements;
+  throw nullNotAllowed('dimension values cannot be null');
 }
 
 function nullNotAllowed(message: string): SqlError {
@@ -227,30 +229,39 @@ function wrongSubscripts(detail: string): SqlError {
 }
 
 /** Implements `array_to_string`. NULL elements are omitted unless a replacement text is given. */
-function joined(array: SqlType): (args: readonly Datum[], ctx: EvalContext) => Datum {
+function joined(array: SqlType) {
   const element = elementOf(array);
-  return ([value, delimiter, nullText], ctx) => {
+  return (
+    value: MaybeArray,
+    delimiter: string | null,
+    nullText: string | null | undefined,
+    ctx: EvalContext,
+  ): string | null => {
     if (value === null || delimiter === null) return null;
-    const texts = (value as ArrayValue).elements.map((datum) =>
-      datum === null ? (nullText as string | null | undefined) : encodeText(element, datum, ctx),
+    const texts = value.elements.map((datum) =>
+      datum === null ? nullText : encodeText(element, datum, ctx),
     );
     const parts = texts.filter((text) => typeof text === 'string');
-    requireHeap(parts.reduce((sum, part) => sum + part.length + (delimiter as string).length, 0));
-    return parts.join(delimiter as string);
+    requireHeap(parts.reduce((sum, part) => sum + part.length + delimiter.length, 0));
+    return parts.join(delimiter);
   };
 }
 
 export const ARRAY_FUNCTIONS: readonly FunctionEntry[] = [
   ...DIMENSION_FUNCTIONS,
   ...ELEMENT_FUNCTIONS,
-  entry('array_fill', ['anyelement', INT4_ARRAY], 'anyarray', filled, { isStrict: false }),
-  entry('array_fill', ['anyelement', INT4_ARRAY, INT4_ARRAY], 'anyarray', filled, {
-    isStrict: false,
-  }),
-  ...[['anyarray', TEXT] as const, ['anyarray', TEXT, TEXT] as const].map((argTypes) =>
-    typedEntry('array_to_string', argTypes, TEXT, ([array]) => joined(array as SqlType), {
-      isStrict: false,
-      volatility: 'stable',
-    }),
+  entry(
+    'array_fill',
+    ['anyelement', INT4_ARRAY, optional(INT4_ARRAY)],
+    'anyarray',
+    filled,
+    NOT_STRICT,
+  ),
+  typedEntry(
+    'array_to_string',
+    ['anyarray', TEXT, optional(TEXT)],
+    TEXT,
+    ([array]) => joined(array),
+    { isStrict: false, volatility: 'stable' },
   ),
 ];

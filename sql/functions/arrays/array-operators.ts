@@ -4,34 +4,21 @@ import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { BOOL, elementOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { concatenate, withElement } from './array-concatenation.ts';
-import type { BinaryImpl } from '../function-types.ts';
-import type { DeclaredType } from '../polymorphic-types.ts';
-
-interface ArrayOperator {
-  readonly symbol: string;
-  readonly types: readonly [DeclaredType, DeclaredType, DeclaredType];
-  readonly implFor: (left: SqlType, right: SqlType) => BinaryImpl;
-  /** Set to false if the operator is also called with NULL operands. */
-  readonly isStrict?: false;
-}
+import type { InfixOperator } from '../operators/operator-entry.ts';
+import { typedInfix } from '../operators/operator-entry.ts';
 
 type OfArray = (left: ArrayValue, right: ArrayValue) => boolean;
 
-function comparison(symbol: string, isTrue: (order: number) => boolean): ArrayOperator {
-  const implFor = (type: SqlType): BinaryImpl => {
+function comparison(symbol: string, isTrue: (order: number) => boolean): InfixOperator {
+  return typedInfix(symbol, ['anyarray', 'anyarray', BOOL], (type) => {
     const compare = comparatorFor(type);
     return (left, right) => isTrue(compare(left, right));
-  };
-  return { symbol, types: ['anyarray', 'anyarray', BOOL], implFor };
+  });
 }
 
 /** Defines an operator that compares the element sets of two arrays. A NULL element matches nothing. */
-function containment(symbol: string, implFor: (element: SqlType) => OfArray): ArrayOperator {
-  return {
-    symbol,
-    types: ['anyarray', 'anyarray', BOOL],
-    implFor: (type) => implFor(elementOf(type)) as BinaryImpl,
-  };
+function containment(symbol: string, implFor: (element: SqlType) => OfArray): InfixOperator {
+  return typedInfix(symbol, ['anyarray', 'anyarray', BOOL], (type) => implFor(elementOf(type)));
 }
 
 /** Returns a test of whether every, or some, element of the second array occurs in the first. */
@@ -44,7 +31,7 @@ function hasElements(element: SqlType, quantifier: 'every' | 'some'): OfArray {
   };
 }
 
-export const ARRAY_OPERATORS: readonly ArrayOperator[] = [
+export const ARRAY_OPERATORS: readonly InfixOperator[] = [
   comparison('=', (order) => order === 0),
   comparison('<>', (order) => order !== 0),
   comparison('<', (order) => order < 0),
@@ -57,22 +44,22 @@ export const ARRAY_OPERATORS: readonly ArrayOperator[] = [
     return (part, whole) => contains(whole, part);
   }),
   containment('&&', (element) => hasElements(element, 'some')),
-  {
-    symbol: '||',
-    types: ['anycompatiblearray', 'anycompatible', 'anycompatiblearray'],
-    implFor: () => (array, element) => withElement(array as ArrayValue | null, element, 'last'),
-    isStrict: false,
-  },
-  {
-    symbol: '||',
-    types: ['anycompatible', 'anycompatiblearray', 'anycompatiblearray'],
-    implFor: () => (element, array) => withElement(array as ArrayValue | null, element, 'first'),
-    isStrict: false,
-  },
-  {
-    symbol: '||',
-    types: ['anycompatiblearray', 'anycompatiblearray', 'anycompatiblearray'],
-    implFor: () => (left, right) => concatenate(left as ArrayValue, right as ArrayValue),
-    isStrict: false,
-  },
+  typedInfix(
+    '||',
+    ['anycompatiblearray', 'anycompatible', 'anycompatiblearray'],
+    () => (array, element) => withElement(array, element, 'last'),
+    { isStrict: false },
+  ),
+  typedInfix(
+    '||',
+    ['anycompatible', 'anycompatiblearray', 'anycompatiblearray'],
+    () => (element, array) => withElement(array, element, 'first'),
+    { isStrict: false },
+  ),
+  typedInfix(
+    '||',
+    ['anycompatiblearray', 'anycompatiblearray', 'anycompatiblearray'],
+    () => (left, right) => concatenate(left, right),
+    { isStrict: false },
+  ),
 ];

@@ -4,7 +4,6 @@
  * seconds is rejected.
  */
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
-import type { Datum } from '../../types/datum.ts';
 import { INT4, TEXT } from '../../types/sql-type.ts';
 import type { Stepwise } from './bcrypt.ts';
 import { bcrypt, decodeDigits, encodeDigits } from './bcrypt.ts';
@@ -13,6 +12,7 @@ import type { EvalContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { md5Hex } from './md5.ts';
+import { optional } from '../signature.ts';
 
 const COST_MAX = 15;
 const COST_DEFAULT = 6;
@@ -28,8 +28,7 @@ const BCRYPT_SALT = /^\$2a\$(\d\d)\$([./A-Za-z0-9]{22})/;
 const DES_SALT = /^(_[./A-Za-z0-9]{8}|[./A-Za-z0-9]{2})/;
 const MD5_SALT = /^\$1\$([^$]{0,8})/;
 
-function hash(password: Datum | undefined, setting: Datum | undefined, ctx: EvalContext): string {
-  const [text, salt] = [password as string, setting as string];
+function hash(text: string, salt: string, ctx: EvalContext): string {
   return ctx.inSteps(`${salt}\0${text}`, () => hashOf(Buffer.from(text, 'utf8'), salt));
 }
 
@@ -152,16 +151,14 @@ function newSalt(kind: string, rounds: number, ctx: EvalContext): string {
 
 export const PASSWORD_FUNCTIONS: readonly FunctionEntry[] = [
   // PostgreSQL marks `crypt` as immutable. Here it is stable, to keep passwords out of cached plans.
-  entry('crypt', [TEXT, TEXT], TEXT, ([password, salt], ctx) => hash(password, salt, ctx), {
+  entry('crypt', [TEXT, TEXT], TEXT, hash, {
     volatility: 'stable',
   }),
-  ...[[TEXT], [TEXT, INT4]].map((types) =>
-    entry(
-      'gen_salt',
-      types,
-      TEXT,
-      ([kind, rounds = 0], ctx) => newSalt(kind as string, rounds as number, ctx),
-      { volatility: 'volatile' },
-    ),
+  entry(
+    'gen_salt',
+    [TEXT, optional(INT4)],
+    TEXT,
+    (kind, rounds, ctx) => newSalt(kind, rounds ?? 0, ctx),
+    { volatility: 'volatile' },
   ),
 ];

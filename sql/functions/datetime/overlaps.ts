@@ -2,7 +2,7 @@
  * Implements `(a, b) OVERLAPS (c, d)`, which tests whether two time periods share an instant. The second value of a
  * pair may be an interval that gives the period's length.
  */
-import type { Datum, Interval } from '../../types/datum.ts';
+import type { Interval } from '../../types/datum.ts';
 import { BOOL, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { addToTimestamp, addToTimestamptz, shiftTime } from '../../types/datetime/temporal.ts';
@@ -13,7 +13,7 @@ import type { FunctionEntry } from '../function-entry.ts';
 
 type Add = (start: bigint, by: Interval, ctx: EvalContext) => bigint;
 
-const TIMES: readonly (readonly [SqlType, Add])[] = [
+const TIMES: readonly (readonly [SqlType<bigint>, Add])[] = [
   [TIME, (start, by) => shiftTime(start, by.micros)],
   [TIMETZ, (start, by) => shiftTimetz(unpackTimetz(start), by.micros)],
   [TIMESTAMP, (start, by) => addToTimestamp(start, by)],
@@ -27,12 +27,12 @@ export const OVERLAPS: readonly FunctionEntry[] = TIMES.flatMap(([type, add]) =>
         'overlaps',
         [type, firstEnd, type, secondEnd],
         BOOL,
-        ([a = null, b = null, c = null, d = null], ctx) => {
-          const end = (start: Datum, by: Datum, endType: SqlType): Datum =>
-            endType !== INTERVAL || start === null || by === null
-              ? by
-              : add(start as bigint, by as Interval, ctx);
-          return overlap(period(a, end(a, b, firstEnd)), period(c, end(c, d, secondEnd)));
+        (a, b, c, d, ctx) => {
+          const end = (start: bigint | null, by: bigint | Interval | null): bigint | null => {
+            if (by === null || typeof by === 'bigint') return by;
+            return start === null ? null : add(start, by, ctx);
+          };
+          return overlap(period(a, end(a, b)), period(c, end(c, d)));
         },
         { isStrict: false, volatility: type === TIMESTAMPTZ ? 'stable' : 'immutable' },
       ),
@@ -43,8 +43,7 @@ export const OVERLAPS: readonly FunctionEntry[] = TIMES.flatMap(([type, add]) =>
 /** A period with its earlier endpoint first. A NULL endpoint comes last. */
 type Period = readonly [start: bigint | null, end: bigint | null];
 
-function period(a: Datum, b: Datum): Period {
-  const [start, end] = [a as bigint | null, b as bigint | null];
+function period(start: bigint | null, end: bigint | null): Period {
   const isTurned = start === null || (end !== null && start > end);
   return isTurned ? [end, start] : [start, end];
 }

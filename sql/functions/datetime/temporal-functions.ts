@@ -15,7 +15,7 @@ import {
   floorDiv,
 } from '../../types/datetime/calendar.ts';
 import { timetzOfTimestamptz } from '../../types/casts/cast-functions.ts';
-import type { Datum, Interval } from '../../types/datum.ts';
+import type { Interval, Value } from '../../types/datum.ts';
 import { decimalToNumber } from '../../types/numeric/decimal.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
 import { formatInterval } from '../../types/intervals/interval-format.ts';
@@ -76,6 +76,8 @@ import type { CharTime } from '../formatting/datetime-to-char.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
+import { optional } from '../signature.ts';
+import type { Implementation } from '../signature.ts';
 
 const STABLE = { volatility: 'stable' } as const;
 
@@ -98,54 +100,48 @@ function localNow(ctx: EvalContext): bigint {
   return timestampOfTimestamptz(ctx.transactionMicros, ctx.timeZone);
 }
 
-function zonedNow(ctx: EvalContext, precision = -1): Datum {
+function zonedNow(ctx: EvalContext, precision = -1): bigint | null {
   return timetzOfTimestamptz(ctx.transactionMicros, ctx.timeZone, precision);
 }
 
 const CLOCKS: readonly FunctionEntry[] = [
   ...['now', 'transaction_timestamp', 'current_timestamp'].map((name) =>
-    entry(name, [], TIMESTAMPTZ, (_args, ctx) => ctx.transactionMicros, STABLE),
+    entry(name, [], TIMESTAMPTZ, (ctx) => ctx.transactionMicros, STABLE),
   ),
-  entry('statement_timestamp', [], TIMESTAMPTZ, (_args, ctx) => ctx.statementMicros, STABLE),
-  entry('clock_timestamp', [], TIMESTAMPTZ, (_args, ctx) => ctx.clockMicros(), {
+  entry('statement_timestamp', [], TIMESTAMPTZ, (ctx) => ctx.statementMicros, STABLE),
+  entry('clock_timestamp', [], TIMESTAMPTZ, (ctx) => ctx.clockMicros(), {
     volatility: 'volatile',
   }),
   // Returns a timestamp old enough for follower reads. The name comes from CockroachDB.
-  entry(
-    'follower_read_timestamp',
-    [],
-    TIMESTAMPTZ,
-    (_args, ctx) => ctx.followerReadMicros(),
-    STABLE,
-  ),
-  entry('current_date', [], DATE, (_args, ctx) => dateOfTimestamp(localNow(ctx)), STABLE),
-  entry('current_time', [], TIMETZ, (_args, ctx) => zonedNow(ctx), STABLE),
-  entry('current_time', [INT4], TIMETZ, ([digits], ctx) => zonedNow(ctx, digits as number), STABLE),
-  entry('localtime', [], TIME, (_args, ctx) => timeOfTimestamp(localNow(ctx)), STABLE),
-  entry('localtimestamp', [], TIMESTAMP, (_args, ctx) => localNow(ctx), STABLE),
+  entry('follower_read_timestamp', [], TIMESTAMPTZ, (ctx) => ctx.followerReadMicros(), STABLE),
+  entry('current_date', [], DATE, (ctx) => dateOfTimestamp(localNow(ctx)), STABLE),
+  entry('current_time', [], TIMETZ, (ctx) => zonedNow(ctx), STABLE),
+  entry('current_time', [INT4], TIMETZ, (digits, ctx) => zonedNow(ctx, digits), STABLE),
+  entry('localtime', [], TIME, (ctx) => timeOfTimestamp(localNow(ctx)), STABLE),
+  entry('localtimestamp', [], TIMESTAMP, (ctx) => localNow(ctx), STABLE),
   // Overloads that take a precision, such as `CURRENT_TIMESTAMP(3)`.
   entry(
     'current_timestamp',
     [INT4],
     TIMESTAMPTZ,
-    (args, ctx) => roundTimestamp(ctx.transactionMicros, args[0] as number),
+    (precision, ctx) => roundTimestamp(ctx.transactionMicros, precision),
     STABLE,
   ),
   entry(
     'localtimestamp',
     [INT4],
     TIMESTAMP,
-    (args, ctx) => roundTimestamp(localNow(ctx), args[0] as number),
+    (precision, ctx) => roundTimestamp(localNow(ctx), precision),
     STABLE,
   ),
   entry(
     'localtime',
     [INT4],
     TIME,
-    (args, ctx) => roundMicros(timeOfTimestamp(localNow(ctx)), args[0] as number),
+    (precision, ctx) => roundMicros(timeOfTimestamp(localNow(ctx)), precision),
     STABLE,
   ),
-  entry('timeofday', [], TEXT, (_args, ctx) => timeOfDay(ctx), { volatility: 'volatile' }),
+  entry('timeofday', [], TEXT, (ctx) => timeOfDay(ctx), { volatility: 'volatile' }),
 ];
 
 function timeOfDay(ctx: EvalContext): string {
@@ -159,73 +155,58 @@ function offsetAt(micros: bigint, zone: TimeZone): number {
     : zone.offsetAt(Number(floorDiv(micros, MICROS_PER_SECOND)));
 }
 
-type Extract = (field: string, value: Datum, ctx: EvalContext) => Decimal | null;
+type Extract<T> = (field: string, value: T, ctx: EvalContext) => Decimal | null;
 
-const EXTRACTORS: readonly (readonly [SqlType, Extract, 'immutable' | 'stable'])[] = [
-  [DATE, (field, value) => extractFromDate(field, value as number), 'immutable'],
-  [TIME, (field, value) => extractFromTime(field, value as bigint), 'immutable'],
-  [
-    TIMESTAMP,
-    (field, value) => extractFromTimestamp(field, value as bigint, 'timestamp without time zone'),
-    'immutable',
-  ],
-  [
-    TIMESTAMPTZ,
-    (field, value, ctx) => {
-      const micros = value as bigint;
-      const local = timestampOfTimestamptz(micros, ctx.timeZone);
-      const offset = offsetAt(micros, ctx.timeZone);
-      return extractFromTimestamp(field, local, 'timestamp with time zone', offset);
-    },
-    'stable',
-  ],
-  [
-    TIMETZ,
-    (field, value) => {
-      const { micros, offset } = unpackTimetz(value as bigint);
-      return extractFromTime(field, micros, offset);
-    },
-    'immutable',
-  ],
-  [INTERVAL, (field, value) => extractFromInterval(field, value as Interval), 'immutable'],
-];
-
-/**
- * Implements `date_part`. Unlike `extract`, it treats a date as a timestamp at midnight, so it accepts time fields such
- * as `hour`.
- */
-function partOf(
-  extract: Extract,
-  type: SqlType,
-  args: readonly Datum[],
-  ctx: EvalContext,
-): Decimal | null {
-  const [field, value] = args;
-  if (type !== DATE) return extract(field as string, value ?? null, ctx);
-  const micros = timestampOfDate(value as number);
-  return extractFromTimestamp(field as string, micros, 'timestamp without time zone');
+/** Declares `extract` and `date_part` for a type. `partOf` replaces `extract` in `date_part`. */
+function fieldFunctions<T extends Value>(
+  type: SqlType<T>,
+  extract: Extract<T>,
+  partOf = extract,
+): FunctionEntry[] {
+  const volatility = type === TIMESTAMPTZ ? 'stable' : 'immutable';
+  return [
+    entry('extract', [TEXT, type], NUMERIC, extract, { volatility }),
+    entry(
+      'date_part',
+      [TEXT, type],
+      FLOAT8,
+      (field, value, ctx) => {
+        const part = partOf(field, value, ctx);
+        return part === null ? null : decimalToNumber(part);
+      },
+      { volatility },
+    ),
+  ];
 }
 
 /** `extract(field FROM x)` returns `numeric`, and `date_part(field, x)` returns `double precision`. */
-const FIELDS: readonly FunctionEntry[] = EXTRACTORS.flatMap(([type, extract, volatility]) => [
-  entry(
-    'extract',
-    [TEXT, type],
-    NUMERIC,
-    (args, ctx) => extract(args[0] as string, args[1] ?? null, ctx),
-    { volatility },
+const FIELDS: readonly FunctionEntry[] = [
+  // As in PostgreSQL, `date_part` treats a date as a timestamp, so it also accepts the fields of a time of day.
+  ...fieldFunctions(
+    DATE,
+    (field, days) => extractFromDate(field, days),
+    (field, days) =>
+      extractFromTimestamp(field, timestampOfDate(days), 'timestamp without time zone'),
   ),
-  entry(
-    'date_part',
-    [TEXT, type],
-    FLOAT8,
-    (args, ctx) => {
-      const value = partOf(extract, type, args, ctx);
-      return value === null ? null : decimalToNumber(value);
-    },
-    { volatility },
+  ...fieldFunctions(TIME, (field, micros) => extractFromTime(field, micros)),
+  ...fieldFunctions(TIMESTAMP, (field, micros) =>
+    extractFromTimestamp(field, micros, 'timestamp without time zone'),
   ),
-]);
+  ...fieldFunctions(TIMESTAMPTZ, (field, micros, { timeZone }) => {
+    const local = timestampOfTimestamptz(micros, timeZone);
+    return extractFromTimestamp(
+      field,
+      local,
+      'timestamp with time zone',
+      offsetAt(micros, timeZone),
+    );
+  }),
+  ...fieldFunctions(TIMETZ, (field, value) => {
+    const { micros, offset } = unpackTimetz(value);
+    return extractFromTime(field, micros, offset);
+  }),
+  ...fieldFunctions(INTERVAL, (field, interval) => extractFromInterval(field, interval)),
+];
 
 /**
  * Truncates a `timestamptz` in local time. For days and larger units, the zone offset is looked up again for the
@@ -241,38 +222,33 @@ function truncateTz(field: string, micros: bigint, zone: TimeZone): bigint {
 }
 
 const TRUNCATIONS: readonly FunctionEntry[] = [
-  entry('date_trunc', [TEXT, TIMESTAMP], TIMESTAMP, (args) =>
-    truncateTimestamp(args[0] as string, args[1] as bigint, 'timestamp without time zone'),
+  entry('date_trunc', [TEXT, TIMESTAMP], TIMESTAMP, (text, micros) =>
+    truncateTimestamp(text, micros, 'timestamp without time zone'),
   ),
   entry(
     'date_trunc',
     [TEXT, TIMESTAMPTZ],
     TIMESTAMPTZ,
-    (args, ctx) => truncateTz(args[0] as string, args[1] as bigint, ctx.timeZone),
+    (field, micros, ctx) => truncateTz(field, micros, ctx.timeZone),
     STABLE,
   ),
   entry(
     'date_trunc',
     [TEXT, TIMESTAMPTZ, TEXT],
     TIMESTAMPTZ,
-    ([field, micros, zone]) =>
-      isInfiniteTimestamp(micros as bigint)
-        ? (micros as bigint)
-        : truncateTz(field as string, micros as bigint, zoneNamed(zone as string)),
+    (field, micros, zone) =>
+      isInfiniteTimestamp(micros) ? micros : truncateTz(field, micros, zoneNamed(zone)),
     STABLE,
   ),
-  entry('date_trunc', [TEXT, INTERVAL], INTERVAL, (args) =>
-    truncateInterval(args[0] as string, args[1] as Interval),
-  ),
-  entry('date_bin', [INTERVAL, TIMESTAMP, TIMESTAMP], TIMESTAMP, (args) => dateBin(args)),
-  entry('date_bin', [INTERVAL, TIMESTAMPTZ, TIMESTAMPTZ], TIMESTAMPTZ, (args) => dateBin(args)),
+  entry('date_trunc', [TEXT, INTERVAL], INTERVAL, (text, value) => truncateInterval(text, value)),
+  entry('date_bin', [INTERVAL, TIMESTAMP, TIMESTAMP], TIMESTAMP, dateBin),
+  entry('date_bin', [INTERVAL, TIMESTAMPTZ, TIMESTAMPTZ], TIMESTAMPTZ, dateBin),
 ];
 
-function dateBin(args: readonly Datum[]): bigint {
-  const [source, origin] = [args[1] as bigint, args[2] as bigint];
+function dateBin(stride: Interval, source: bigint, origin: bigint): bigint {
   if (isInfiniteTimestamp(source)) return source;
   if (isInfiniteTimestamp(origin)) throw new SqlError('22008', 'origin out of range');
-  const stride = args[0] as Interval;
+
   if (stride.months !== 0) {
     throw new SqlError(
       '0A000',
@@ -290,32 +266,24 @@ function today(ctx: EvalContext): bigint {
 }
 
 const AGES: readonly FunctionEntry[] = [
-  entry('age', [TIMESTAMP, TIMESTAMP], INTERVAL, (args) =>
-    ageBetween(args[0] as bigint, args[1] as bigint),
-  ),
+  entry('age', [TIMESTAMP, TIMESTAMP], INTERVAL, (a, b) => ageBetween(a, b)),
   entry(
     'age',
     [TIMESTAMPTZ, TIMESTAMPTZ],
     INTERVAL,
-    (args, ctx) =>
+    (micros, time, ctx) =>
       ageBetween(
-        timestampOfTimestamptz(args[0] as bigint, ctx.timeZone),
-        timestampOfTimestamptz(args[1] as bigint, ctx.timeZone),
+        timestampOfTimestamptz(micros, ctx.timeZone),
+        timestampOfTimestamptz(time, ctx.timeZone),
       ),
     STABLE,
   ),
-  entry(
-    'age',
-    [TIMESTAMP],
-    INTERVAL,
-    (args, ctx) => ageBetween(today(ctx), args[0] as bigint),
-    STABLE,
-  ),
+  entry('age', [TIMESTAMP], INTERVAL, (b, ctx) => ageBetween(today(ctx), b), STABLE),
   entry(
     'age',
     [TIMESTAMPTZ],
     INTERVAL,
-    (args, ctx) => ageBetween(today(ctx), timestampOfTimestamptz(args[0] as bigint, ctx.timeZone)),
+    (micros, ctx) => ageBetween(today(ctx), timestampOfTimestamptz(micros, ctx.timeZone)),
     STABLE,
   ),
 ];
@@ -323,11 +291,11 @@ const AGES: readonly FunctionEntry[] = [
 /** Overloads for `x AT TIME ZONE zone`, which the parser rewrites to `timezone(zone, x)`. */
 const ZONES: readonly FunctionEntry[] = [
   ...([TEXT, INTERVAL] as const).flatMap((type) => [
-    entry('timezone', [type, TIMESTAMPTZ], TIMESTAMP, ([zone, time]) =>
-      inZone(zone, time as bigint, timestampOfTimestamptz),
+    entry('timezone', [type, TIMESTAMPTZ], TIMESTAMP, (zone, time) =>
+      inZone(zone, time, timestampOfTimestamptz),
     ),
-    entry('timezone', [type, TIMESTAMP], TIMESTAMPTZ, ([zone, time]) =>
-      inZone(zone, time as bigint, timestamptzOfTimestamp),
+    entry('timezone', [type, TIMESTAMP], TIMESTAMPTZ, (zone, time) =>
+      inZone(zone, time, timestamptzOfTimestamp),
     ),
   ]),
   // A `timetz` has no date, so use the offset that the zone has at the start of the transaction.
@@ -335,23 +303,22 @@ const ZONES: readonly FunctionEntry[] = [
     'timezone',
     [TEXT, TIMETZ],
     TIMETZ,
-    ([name, time], ctx) =>
-      timetzAt(time as bigint, offsetAt(ctx.transactionMicros, zoneNamed(name as string))),
+    (name, time, ctx) => timetzAt(time, offsetAt(ctx.transactionMicros, zoneNamed(name))),
     STABLE,
   ),
-  entry('timezone', [INTERVAL, TIMETZ], TIMETZ, ([by, time]) =>
-    timetzAt(time as bigint, zoneOfInterval(by as Interval).offsetAt(0)),
+  entry('timezone', [INTERVAL, TIMETZ], TIMETZ, (by, time) =>
+    timetzAt(time, zoneOfInterval(by).offsetAt(0)),
   ),
 ];
 
 /** Converts a timestamp to or from a zone. An infinite timestamp is returned unchanged, without validating the zone. */
 function inZone(
-  zone: Datum | undefined,
+  zone: string | Interval,
   time: bigint,
   convert: (time: bigint, zone: TimeZone) => bigint,
 ): bigint {
   if (isInfiniteTimestamp(time)) return time;
-  const rules = typeof zone === 'string' ? zoneNamed(zone) : zoneOfInterval(zone as Interval);
+  const rules = typeof zone === 'string' ? zoneNamed(zone) : zoneOfInterval(zone);
   return checkTimestamp(convert(time, rules));
 }
 
@@ -368,22 +335,30 @@ function timeOfParts(hour: number, minute: number, second: number): bigint {
   return micros;
 }
 
-function timestampOfParts(args: readonly Datum[]): bigint {
-  const [year, month, day, hour, minute, second] = args as readonly number[];
-  const days = makeDate(year ?? 0, month ?? 0, day ?? 0);
-  return timestampOfDate(days) + timeOfParts(hour ?? 0, minute ?? 0, second ?? 0);
+type DateParts = [year: number, month: number, day: number];
+type TimeParts = [hour: number, minute: number, second: number];
+
+function timestampOfParts(date: DateParts, time: TimeParts): bigint {
+  return timestampOfDate(makeDate(...date)) + timeOfParts(...time);
 }
 
-const INTERVAL_PARTS = [INT4, INT4, INT4, INT4, INT4, INT4, FLOAT8] as const;
+const INTERVAL_PARTS = [
+  optional(INT4),
+  optional(INT4),
+  optional(INT4),
+  optional(INT4),
+  optional(INT4),
+  optional(INT4),
+  optional(FLOAT8),
+] as const;
 
-function intervalOfParts(args: readonly Datum[]): Interval {
-  const [years = 0, months = 0, weeks = 0, days = 0, hours = 0, mins = 0, secs = 0] =
-    args as readonly number[];
+const intervalOfParts: Implementation<typeof INTERVAL_PARTS, Interval> = (...parts) => {
+  const [years = 0, months = 0, weeks = 0, days = 0, hours = 0, mins = 0, secs = 0] = parts;
   if (!Number.isFinite(secs)) throw intervalOutOfRange();
   const micros = BigInt(hours) * MICROS_PER_HOUR + BigInt(mins) * MICROS_PER_MINUTE;
   const seconds = BigInt(roundHalfEven(secs * 1e6));
   return makeInterval(years * 12 + months, weeks * 7 + days, micros + seconds);
-}
+};
 
 /** Parses a numeric offset such as `+02`, where positive means east of UTC, or looks up a zone by name. */
 function offsetOrZone(text: string): TimeZone {
@@ -405,38 +380,37 @@ function offsetOrZone(text: string): TimeZone {
 const PARTS = [INT4, INT4, INT4, INT4, INT4, FLOAT8] as const;
 
 const MAKERS: readonly FunctionEntry[] = [
-  entry('make_date', [INT4, INT4, INT4], DATE, (args) =>
-    makeDate(args[0] as number, args[1] as number, args[2] as number),
+  entry('make_date', [INT4, INT4, INT4], DATE, (year, month, day) => makeDate(year, month, day)),
+  entry('make_time', [INT4, INT4, FLOAT8], TIME, (hour, minute, second) =>
+    timeOfParts(hour, minute, second),
   ),
-  entry('make_time', [INT4, INT4, FLOAT8], TIME, (args) =>
-    timeOfParts(args[0] as number, args[1] as number, args[2] as number),
+  entry('make_timestamp', PARTS, TIMESTAMP, (y, m, d, h, min, s) =>
+    timestampOfParts([y, m, d], [h, min, s]),
   ),
-  entry('make_timestamp', PARTS, TIMESTAMP, (args) => timestampOfParts(args)),
   entry(
     'make_timestamptz',
     PARTS,
     TIMESTAMPTZ,
-    (args, ctx) => timestamptzOfTimestamp(timestampOfParts(args), ctx.timeZone),
+    (y, m, d, h, min, s, ctx) =>
+      timestamptzOfTimestamp(timestampOfParts([y, m, d], [h, min, s]), ctx.timeZone),
     STABLE,
   ),
   entry(
     'make_timestamptz',
     [...PARTS, TEXT],
     TIMESTAMPTZ,
-    (args) => timestamptzOfTimestamp(timestampOfParts(args), offsetOrZone(args[6] as string)),
+    (y, m, d, h, min, s, zone) =>
+      timestamptzOfTimestamp(timestampOfParts([y, m, d], [h, min, s]), offsetOrZone(zone)),
     STABLE,
   ),
-  // Every argument of `make_interval` is optional.
-  ...[0, 1, 2, 3, 4, 5, 6, 7].map((count) =>
-    entry('make_interval', INTERVAL_PARTS.slice(0, count), INTERVAL, intervalOfParts),
-  ),
-  entry('to_timestamp', [FLOAT8], TIMESTAMPTZ, (args) => timestampOfUnix(args[0] as number)),
-  entry('justify_days', [INTERVAL], INTERVAL, (args) => justifyDays(args[0] as Interval)),
-  entry('justify_hours', [INTERVAL], INTERVAL, (args) => justifyHours(args[0] as Interval)),
-  entry('justify_interval', [INTERVAL], INTERVAL, (args) => justifyInterval(args[0] as Interval)),
-  entry('isfinite', [DATE], BOOL, (args) => Number.isFinite(args[0])),
-  entry('isfinite', [TIMESTAMP], BOOL, (args) => !isInfiniteTimestamp(args[0] as bigint)),
-  entry('isfinite', [TIMESTAMPTZ], BOOL, (args) => !isInfiniteTimestamp(args[0] as bigint)),
+  entry('make_interval', INTERVAL_PARTS, INTERVAL, intervalOfParts),
+  entry('to_timestamp', [FLOAT8], TIMESTAMPTZ, (seconds) => timestampOfUnix(seconds)),
+  entry('justify_days', [INTERVAL], INTERVAL, (value) => justifyDays(value)),
+  entry('justify_hours', [INTERVAL], INTERVAL, (value) => justifyHours(value)),
+  entry('justify_interval', [INTERVAL], INTERVAL, (value) => justifyInterval(value)),
+  entry('isfinite', [DATE], BOOL, (date) => Number.isFinite(date)),
+  entry('isfinite', [TIMESTAMP], BOOL, (micros) => !isInfiniteTimestamp(micros)),
+  entry('isfinite', [TIMESTAMPTZ], BOOL, (micros) => !isInfiniteTimestamp(micros)),
   entry('isfinite', [INTERVAL], BOOL, () => true),
 ];
 
@@ -461,8 +435,12 @@ function charTime(micros: bigint, ctx: EvalContext): CharTime {
 }
 
 /** Runs `print`, or returns NULL for an infinite timestamp or an empty template. */
-function templated(print: (template: string) => string, template: Datum, micros = 0n): Datum {
-  return template === '' || isInfiniteTimestamp(micros) ? null : print(template as string);
+function templated(
+  print: (template: string) => string,
+  template: string,
+  micros = 0n,
+): string | null {
+  return template === '' || isInfiniteTimestamp(micros) ? null : print(template);
 }
 
 function dateByTemplate(text: string, template: string): number {
@@ -485,10 +463,9 @@ const TEMPLATES: readonly FunctionEntry[] = [
     'to_char',
     [TIMESTAMP, TEXT],
     TEXT,
-    ([value, template]) => {
-      const micros = value as bigint;
+    (micros, template) => {
       const time = { micros, zoneName: '', zoneOffset: 0 };
-      return templated((text) => timestampToChar(time, text), template ?? null, micros);
+      return templated((text) => timestampToChar(time, text), template, micros);
     },
     STABLE,
   ),
@@ -496,10 +473,9 @@ const TEMPLATES: readonly FunctionEntry[] = [
     'to_char',
     [TIMESTAMPTZ, TEXT],
     TEXT,
-    ([value, template], ctx) => {
-      const micros = value as bigint;
+    (micros, template, ctx) => {
       const print = (text: string): string => timestampToChar(charTime(micros, ctx), text);
-      return templated(print, template ?? null, micros);
+      return templated(print, template, micros);
     },
     STABLE,
   ),
@@ -507,22 +483,15 @@ const TEMPLATES: readonly FunctionEntry[] = [
     'to_char',
     [INTERVAL, TEXT],
     TEXT,
-    ([value, template]) =>
-      templated((text) => intervalToChar(value as Interval, text), template ?? null),
+    (value, template) => templated((text) => intervalToChar(value, text), template),
     STABLE,
   ),
-  entry(
-    'to_date',
-    [TEXT, TEXT],
-    DATE,
-    (args) => dateByTemplate(args[0] as string, args[1] as string),
-    STABLE,
-  ),
+  entry('to_date', [TEXT, TEXT], DATE, (text, template) => dateByTemplate(text, template), STABLE),
   entry(
     'to_timestamp',
     [TEXT, TEXT],
     TIMESTAMPTZ,
-    (args, ctx) => timestampByTemplate(args[0] as string, args[1] as string, ctx),
+    (text, template, ctx) => timestampByTemplate(text, template, ctx),
     STABLE,
   ),
 ];

@@ -1,6 +1,5 @@
 /** `to_char` for the numeric types, and `to_number`. */
-import type { Datum } from '../../types/datum.ts';
-import type { Decimal } from '../../types/numeric/decimal.ts';
+import type { Value } from '../../types/datum.ts';
 import { FLOAT4, FLOAT8, INT4, INT8, NUMERIC, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
@@ -12,27 +11,30 @@ import { numberFromTemplate } from './to-number.ts';
 const STABLE = { volatility: 'stable' } as const;
 
 /** Declares a `to_char` overload. An empty template produces an empty string. */
-function toChar(type: SqlType, print: (value: Datum, template: string) => string): FunctionEntry {
+function toChar<T extends Value>(
+  type: SqlType<T>,
+  print: (value: T, template: string) => string,
+): FunctionEntry {
   return entry(
     'to_char',
     [type, TEXT],
     TEXT,
-    ([value = null, template]) => (template === '' ? '' : print(value, template as string)),
+    (value, template) => (template === '' ? '' : print(value, template)),
     STABLE,
   );
 }
 
 export const NUMBER_FORMAT_FUNCTIONS: readonly FunctionEntry[] = [
-  toChar(INT4, (value, template) => integerToChar(value as number, template)),
-  toChar(INT8, (value, template) => bigintToChar(value as bigint, template)),
-  toChar(NUMERIC, (value, template) => decimalToChar(value as Decimal, template)),
-  toChar(FLOAT4, (value, template) => floatToChar(value as number, 6, template)),
-  toChar(FLOAT8, (value, template) => floatToChar(value as number, 15, template)),
+  toChar(INT4, (value, template) => integerToChar(value, template)),
+  toChar(INT8, (value, template) => bigintToChar(value, template)),
+  toChar(NUMERIC, (value, template) => decimalToChar(value, template)),
+  toChar(FLOAT4, (value, template) => floatToChar(value, 6, template)),
+  toChar(FLOAT8, (value, template) => floatToChar(value, 15, template)),
   entry(
     'to_number',
     [TEXT, TEXT],
     NUMERIC,
-    ([text, template]) => numberFromTemplate(text as string, template as string),
+    (text, template) => numberFromTemplate(text, template),
     STABLE,
   ),
 ];

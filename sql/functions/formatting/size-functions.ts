@@ -52,7 +52,7 @@ function sizeInBytes(text: string): bigint {
 }
 
 export const SIZE_FUNCTIONS: readonly FunctionEntry[] = [
-  entry('pg_size_pretty', [INT8], TEXT, ([bytes]) => prettySize(bytes as bigint)),
-  entry('pg_size_pretty', [NUMERIC], TEXT, ([bytes]) => prettyDecimal(bytes as Decimal)),
-  entry('pg_size_bytes', [TEXT], INT8, ([text]) => sizeInBytes(text as string)),
+  entry('pg_size_pretty', [INT8], TEXT, (bytes) => prettySize(bytes)),
+  entry('pg_size_pretty', [NUMERIC], TEXT, (bytes) => prettyDecimal(bytes)),
+  entry('pg_size_bytes', [TEXT], INT8, (text) => sizeInBytes(text)),
 ];

@@ -3,45 +3,35 @@
  * place.
  */
 import type { SqlType } from '../../types/sql-type.ts';
-import type { FunctionEntry } from '../function-entry.ts';
-import type { BinaryImpl, ScalarImpl, UnaryImpl, Volatility } from '../function-types.ts';
-import type { DeclaredType } from '../polymorphic-types.ts';
-import type { SetEntry } from '../set-functions.ts';
-import type { Datum } from '../../types/datum.ts';
-import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
-
-export interface InfixOperator {
-  readonly symbol: string;
-  /** Types of the left operand, the right operand and the result. */
-  readonly types: readonly [DeclaredType, DeclaredType, DeclaredType];
-  readonly implFor: (left: SqlType, right: SqlType) => BinaryImpl;
-  readonly volatility?: Volatility;
-  readonly isStrict?: boolean;
-}
-
-interface PrefixOperator {
-  readonly symbol: string;
-  /** Types of the operand and the result. */
-  readonly types: readonly [SqlType, SqlType];
-  readonly impl: UnaryImpl;
-}
-
-interface Aggregate {
-  readonly name: string;
-  /** Types of the argument and the result. */
-  readonly types: readonly [DeclaredType, DeclaredType];
-  readonly stepsFor: (type: SqlType) => AggregateSteps<unknown>;
-}
+import type { FunctionEntry, SetEntry } from '../function-entry.ts';
+import type { ScalarImpl } from '../function-types.ts';
+import type { Value } from '../../types/datum.ts';
+import type { AggregateEntry } from '../aggregates/aggregate-steps.ts';
+import { entry } from '../function-entry.ts';
+import type { InfixOperator, PrefixOperator } from '../operators/operator-entry.ts';
 
 /** Support for a single subscript on a non-array type, such as `point[0]`. */
 export interface Subscripts {
   readonly type: SqlType;
   readonly index: SqlType;
   readonly part: SqlType;
-  /** Takes the value and the index, neither of which is NULL. */
   readonly read: ScalarImpl;
-  /** Takes the value, the index and the new part, any of which may be NULL. */
   readonly write: ScalarImpl;
+}
+
+/** Declares subscripts. `types` are those of the value, the index and the part. Only `write` is called with NULLs. */
+export function subscripts<T extends Value, I extends Value, P extends Value>(
+  [type, index, part]: readonly [SqlType<T>, SqlType<I>, SqlType<P>],
+  read: (value: T, index: I) => P | null,
+  write: (value: T | null, index: I | null, part: P | null) => T | null,
+): Subscripts {
+  return {
+    type,
+    index,
+    part,
+    read: entry('subscript', [type, index], part, read).implFor([]),
+    write: entry('subscript', [type, index, part], type, write, { isStrict: false }).implFor([]),
+  };
 }
 
 export interface FunctionGroup {
@@ -49,32 +39,8 @@ export interface FunctionGroup {
   readonly prefixOperators?: readonly PrefixOperator[];
   readonly functions?: readonly FunctionEntry[];
   readonly sets?: readonly SetEntry[];
-  readonly aggregates?: readonly Aggregate[];
+  readonly aggregates?: readonly AggregateEntry[];
   readonly subscripts?: readonly Subscripts[];
   /** Types for which the `min` and `max` aggregates are defined. */
   readonly extremes?: readonly SqlType[];
-}
-
-export function infix(
-  symbol: string,
-  types: InfixOperator['types'],
-  impl: BinaryImpl,
-  volatility: Volatility = 'immutable',
-): InfixOperator {
-  return { symbol, types, implFor: () => impl, volatility };
-}
-
-/** Builds an aggregate that folds the non-NULL inputs with `combine`. */
-export function folding(combine: (a: Datum, b: Datum) => Datum): AggregateSteps<unknown> {
-  const step = (state: { value: Datum }, value: Datum): { value: Datum } => {
-    if (value !== null) state.value = state.value === null ? value : combine(state.value, value);
-    return state;
-  };
-  const steps: AggregateSteps<{ value: Datum }> = {
-    init: () => ({ value: null }),
-    step,
-    merge: (state, other) => step(state, other.value),
-    final: (state) => state.value,
-  };
-  return steps as AggregateSteps<unknown>;
 }

@@ -1,6 +1,6 @@
 /** The commonly used operators and functions of the geometric types (section 9.11 of PostgreSQL's manual). */
 import { SqlError, divisionByZero } from '../../errors/sql-error.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Value } from '../../types/datum.ts';
 import {
   BOX,
   CIRCLE,
@@ -19,16 +19,24 @@ import { BOOL, FLOAT8, INT4, categoryOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { infix } from './function-group.ts';
-import type { FunctionGroup, InfixOperator, Subscripts } from './function-group.ts';
+import { subscripts } from './function-group.ts';
+import type { FunctionGroup, Subscripts } from './function-group.ts';
+import type { InfixOperator } from '../operators/operator-entry.ts';
+import { infix, prefix } from '../operators/operator-entry.ts';
 
-type OfTwo<T> = (a: Datum, b: Datum) => T;
+/** The datum of any geometric type. */
+type Shape = Uint8Array;
+
+type OfTwo<T> = (a: Shape, b: Shape) => T;
 
 const isBelow = (a: number, b: number): boolean => a + EPSILON < b;
 const isUpTo = (a: number, b: number): boolean => a <= b + EPSILON;
 
 /** Returns the corners of a shape's bounding box. */
-function boundingBoxOf(type: SqlType, datum: Datum): { readonly high: Point; readonly low: Point } {
+function boundingBoxOf(
+  type: SqlType<Shape>,
+  datum: Shape,
+): { readonly high: Point; readonly low: Point } {
   const radius = type === CIRCLE ? circleOf(datum).radius : 0;
   const box = shapes.packBox(pointsOf(datum));
   const [high, low] = [pointOf(box, 0), pointOf(box, 1)];
@@ -39,14 +47,14 @@ function boundingBoxOf(type: SqlType, datum: Datum): { readonly high: Point; rea
 }
 
 /** Builds the operators that test whether one shape is left of, right of, below or above another. */
-function positionOperators(type: SqlType): InfixOperator[] {
+function positionOperators(type: SqlType<Shape>): InfixOperator[] {
   const axes = [
     ['x', '<<', '>>', '&<', '&>'],
     ['y', '<<|', '|>>', '&<|', '|&>'],
   ] as const;
   return axes.flatMap(([axis, before, behind, notBehind, notBefore]) => {
-    const low = (datum: Datum): number => boundingBoxOf(type, datum).low[axis];
-    const high = (datum: Datum): number => boundingBoxOf(type, datum).high[axis];
+    const low = (datum: Shape): number => boundingBoxOf(type, datum).low[axis];
+    const high = (datum: Shape): number => boundingBoxOf(type, datum).high[axis];
     const types = [type, type, BOOL] as const;
     return [
       infix(before, types, (a, b) => isBelow(high(a), low(b))),
@@ -101,7 +109,7 @@ function distanceToSides(point: Point, sides: readonly (readonly [Point, Point])
 }
 
 /** Returns true if the point is on the polygon's border or has a nonzero winding number. */
-function isInPolygon(polygon: Datum, datum: Datum): boolean {
+function isInPolygon(polygon: Shape, datum: Shape): boolean {
   const point = pointOf(datum);
   const sides = sidesOf(pointsOf(polygon), true);
   const windings = sides.reduce((count, [a, b]) => {
@@ -112,7 +120,7 @@ function isInPolygon(polygon: Datum, datum: Datum): boolean {
   return windings !== 0 || distanceToSides(point, sides) <= EPSILON;
 }
 
-function nearestInBox(box: Datum, { x, y }: Point): Point {
+function nearestInBox(box: Shape, { x, y }: Point): Point {
   const { high, low } = boundingBoxOf(BOX, box);
   return { x: Math.min(Math.max(x, low.x), high.x), y: Math.min(Math.max(y, low.y), high.y) };
 }
@@ -121,35 +129,39 @@ const toBox: OfTwo<number> = (box, point) =>
   distance(pointOf(point), nearestInBox(box, pointOf(point)));
 /** Returns the distance between the centers of two points or circles. */
 const between: OfTwo<number> = (a, b) => distance(pointOf(a), pointOf(b));
-const radiusOf = (circle: Datum): number => circleOf(circle).radius;
+const radiusOf = (circle: Shape): number => circleOf(circle).radius;
 
-function hasBox(outer: Datum, inner: Datum): boolean {
+function hasBox(outer: Shape, inner: Shape): boolean {
   const [a, b] = [boundingBoxOf(BOX, outer), boundingBoxOf(BOX, inner)];
   return AXES.every((i) => isUpTo(b.high[i], a.high[i]) && isUpTo(a.low[i], b.low[i]));
 }
 
-function boxesOverlap(one: Datum, other: Datum): boolean {
+function boxesOverlap(one: Shape, other: Shape): boolean {
   const [a, b] = [boundingBoxOf(BOX, one), boundingBoxOf(BOX, other)];
   return AXES.every((i) => isUpTo(a.low[i], b.high[i]) && isUpTo(b.low[i], a.high[i]));
 }
 
 const AXES = ['x', 'y'] as const;
 
-function containing(outer: SqlType, inner: SqlType, has: OfTwo<boolean>): InfixOperator[] {
+function containing(
+  outer: SqlType<Shape>,
+  inner: SqlType<Shape>,
+  has: OfTwo<boolean>,
+): InfixOperator[] {
   return [
     infix('@>', [outer, inner, BOOL], has),
     infix('<@', [inner, outer, BOOL], (a, b) => has(b, a)),
   ];
 }
 
-function distanceToPoint(type: SqlType, measure: OfTwo<number>): InfixOperator[] {
+function distanceToPoint(type: SqlType<Shape>, measure: OfTwo<number>): InfixOperator[] {
   return [
     infix('<->', [type, POINT, FLOAT8], measure),
     infix('<->', [POINT, type, FLOAT8], (a, b) => measure(b, a)),
   ];
 }
 
-function toOutline(isClosed: (datum: Datum) => boolean): OfTwo<number> {
+function toOutline(isClosed: (datum: Shape) => boolean): OfTwo<number> {
   return (of, point) => distanceToSides(pointOf(point), sidesOf(pointsOf(of), isClosed(of)));
 }
 
@@ -158,26 +170,26 @@ const isSame: OfTwo<boolean> = (a, b) => {
   return shapes.numbersOf(a).every((number, i) => shapes.isNear(number, others[i] ?? NaN));
 };
 
-function sizeOf(box: Datum, axis: 'x' | 'y'): number {
+function sizeOf(box: Shape, axis: 'x' | 'y'): number {
   return pointOf(box, 0)[axis] - pointOf(box, 1)[axis];
 }
 
-const boxArea = (box: Datum): number => sizeOf(box, 'x') * sizeOf(box, 'y');
-const circleArea = (circle: Datum): number => radiusOf(circle) * radiusOf(circle) * Math.PI;
+const boxArea = (box: Shape): number => sizeOf(box, 'x') * sizeOf(box, 'y');
+const circleArea = (circle: Shape): number => radiusOf(circle) * radiusOf(circle) * Math.PI;
 
-function pathArea(path: Datum): number | null {
+function pathArea(path: Shape): number | null {
   if (!shapes.isClosedPath(path)) return null;
   const sides = sidesOf(pointsOf(path), true);
   return Math.abs(sides.reduce((sum, [a, b]) => sum + a.x * b.y - a.y * b.x, 0)) / 2;
 }
 
-function lengthOf(type: SqlType, datum: Datum): number {
+function lengthOf(type: SqlType<Shape>, datum: Shape): number {
   const sides = sidesOf(pointsOf(datum), type === PATH && shapes.isClosedPath(datum));
   return sides.reduce((sum, [a, b]) => sum + distance(a, b), 0);
 }
 
 /** Boxes and circles are compared by their areas. */
-function byArea(type: SqlType, area: (datum: Datum) => number): InfixOperator[] {
+function byArea(type: SqlType<Shape>, area: (datum: Shape) => number): InfixOperator[] {
   const types = [type, type, BOOL] as const;
   return [
     infix('=', types, (a, b) => shapes.isNear(area(a), area(b))),
@@ -188,46 +200,50 @@ function byArea(type: SqlType, area: (datum: Datum) => number): InfixOperator[] 
   ];
 }
 
-const centerOf = (datum: Datum): Point => shapes.centerOf(pointsOf(datum));
-const center = (datum: Datum): Datum => shapes.packPoints([centerOf(datum)]);
-const countOf = (datum: Datum): number => pointsOf(datum).length;
+const centerOf = (datum: Shape): Point => shapes.centerOf(pointsOf(datum));
+const center = (datum: Shape): Shape => shapes.packPoints([centerOf(datum)]);
+const countOf = (datum: Shape): number => pointsOf(datum).length;
 
-function ofOne(
+function ofPoints(
   name: string,
-  types: readonly [SqlType, SqlType],
-  of: (a: Datum) => Datum,
+  type: SqlType<Shape>,
+  of: (points: Point[]) => Shape,
 ): FunctionEntry {
-  return entry(name, [types[0]], types[1], ([datum = null]) => of(datum));
-}
-
-function ofPoints(name: string, type: SqlType, of: (points: Point[]) => Datum): FunctionEntry {
-  return entry(name, [POINT, POINT], type, (args) => of(args.flatMap(pointsOf)));
+  return entry(name, [POINT, POINT], type, (a, b) => of([pointOf(a), pointOf(b)]));
 }
 
 /** Builds subscript support for a value with two parts, numbered 0 and 1. `pack` rebuilds the value from its parts. */
-function pairSubscripts(type: SqlType, part: SqlType, pack: (parts: Datum[]) => Datum): Subscripts {
-  const partsOf = (datum: Datum): Datum[] =>
-    part === POINT ? pointsOf(datum).map((at) => shapes.packPoints([at])) : shapes.numbersOf(datum);
-  return {
-    type,
-    index: INT4,
-    part,
-    read: ([datum = null, index]) => partsOf(datum)[index as number] ?? null,
-    write([datum = null, index, given = null]) {
+function pairSubscripts<Part extends Value>(
+  type: SqlType<Shape>,
+  part: SqlType<Part>,
+  partsOf: (shape: Shape) => Part[],
+  pack: (parts: Part[]) => Shape,
+): Subscripts {
+  return subscripts(
+    [type, INT4, part],
+    (shape, index) => partsOf(shape)[index] ?? null,
+    (shape, index, given) => {
       if (index === null)
         throw new SqlError('22004', 'array subscript in assignment must not be null');
-      if (datum === null || given === null) return datum;
+      if (shape === null || given === null) return shape;
       if (index !== 0 && index !== 1) throw new SqlError('2202E', 'array subscript out of range');
-      return pack(partsOf(datum).with(index, given));
+      return pack(partsOf(shape).with(index, given));
     },
-  };
+  );
 }
+
+const packedPointsOf = (shape: Shape): Shape[] =>
+  pointsOf(shape).map((at) => shapes.packPoints([at]));
 
 export const GEOMETRY_GROUP: FunctionGroup = {
   subscripts: [
-    pairSubscripts(POINT, FLOAT8, (numbers) => shapes.packNumbers(numbers as number[])),
-    pairSubscripts(LSEG, POINT, (ends) => shapes.packPoints(ends.flatMap(pointsOf))),
-    pairSubscripts(BOX, POINT, (corners) => shapes.packBox(corners.flatMap(pointsOf))),
+    pairSubscripts(POINT, FLOAT8, shapes.numbersOf, shapes.packNumbers),
+    pairSubscripts(LSEG, POINT, packedPointsOf, (ends) =>
+      shapes.packPoints(ends.flatMap(pointsOf)),
+    ),
+    pairSubscripts(BOX, POINT, packedPointsOf, (corners) =>
+      shapes.packBox(corners.flatMap(pointsOf)),
+    ),
   ],
   operators: [
     ...[POINT, BOX, POLYGON, CIRCLE].flatMap(positionOperators),
@@ -263,54 +279,42 @@ export const GEOMETRY_GROUP: FunctionGroup = {
     ),
   ],
   prefixOperators: [
-    ...[BOX, LSEG, POLYGON, CIRCLE].map((type) => {
-      return { symbol: '@@', types: [type, POINT] as const, impl: center };
-    }),
-    ...[LSEG, PATH].map((type) => {
-      return {
-        symbol: '@-@',
-        types: [type, FLOAT8] as const,
-        impl: (of: Datum) => lengthOf(type, of),
-      };
-    }),
-    ...[PATH, POLYGON].map((type) => ({
-      symbol: '#',
-      types: [type, INT4] as const,
-      impl: countOf,
-    })),
+    ...[BOX, LSEG, POLYGON, CIRCLE].map((type) => prefix('@@', [type, POINT], center)),
+    ...[LSEG, PATH].map((type) => prefix('@-@', [type, FLOAT8], (of) => lengthOf(type, of))),
+    ...[PATH, POLYGON].map((type) => prefix('#', [type, INT4], countOf)),
   ],
   functions: [
-    entry('point', [FLOAT8, FLOAT8], POINT, (args) => shapes.packNumbers(args as number[])),
+    entry('point', [FLOAT8, FLOAT8], POINT, (x, y) => shapes.packNumbers([x, y])),
     ofPoints('box', BOX, shapes.packBox),
     ofPoints('lseg', LSEG, shapes.packPoints),
     ofPoints('line', LINE, (points) => lineThrough(points, '22023')),
-    entry('circle', [POINT, FLOAT8], CIRCLE, ([at = null, radius]) => {
-      return shapes.packCircle({ center: pointOf(at), radius: radius as number });
+    entry('circle', [POINT, FLOAT8], CIRCLE, (at, radius) => {
+      return shapes.packCircle({ center: pointOf(at), radius: radius });
     }),
-    entry('polygon', [INT4, CIRCLE], POLYGON, ([count, circle = null]) => {
-      return circleAsPolygon(circle, count as number);
+    entry('polygon', [INT4, CIRCLE], POLYGON, (count, circle) => {
+      return circleAsPolygon(circle, count);
     }),
-    entry('bound_box', [BOX, BOX], BOX, (boxes) => shapes.packBox(boxes.flatMap(pointsOf))),
-    entry('slope', [POINT, POINT], FLOAT8, ([one = null, other = null]) => {
+    entry('bound_box', [BOX, BOX], BOX, (a, b) => shapes.packBox([a, b].flatMap(pointsOf))),
+    entry('slope', [POINT, POINT], FLOAT8, (one, other) => {
       const [a, b] = [pointOf(one), pointOf(other)];
       if (shapes.isNear(a.x, b.x)) return Infinity;
       return shapes.isNear(a.y, b.y) ? 0 : (a.y - b.y) / (a.x - b.x);
     }),
-    ofOne('area', [BOX, FLOAT8], boxArea),
-    ofOne('area', [CIRCLE, FLOAT8], circleArea),
-    ofOne('area', [PATH, FLOAT8], pathArea),
-    ...[BOX, CIRCLE].map((type) => ofOne('center', [type, POINT], center)),
-    ofOne('diagonal', [BOX, LSEG], (box) => box),
-    ofOne('width', [BOX, FLOAT8], (box) => sizeOf(box, 'x')),
-    ofOne('height', [BOX, FLOAT8], (box) => sizeOf(box, 'y')),
-    ofOne('radius', [CIRCLE, FLOAT8], radiusOf),
-    ofOne('diameter', [CIRCLE, FLOAT8], (circle) => radiusOf(circle) * 2),
-    ...[LSEG, PATH].map((type) => ofOne('length', [type, FLOAT8], (of) => lengthOf(type, of))),
-    ...[PATH, POLYGON].map((type) => ofOne('npoints', [type, INT4], countOf)),
-    ofOne('isclosed', [PATH, BOOL], shapes.isClosedPath),
-    ofOne('isopen', [PATH, BOOL], (path) => !shapes.isClosedPath(path)),
-    ofOne('pclose', [PATH, PATH], (path) => shapes.packPath(pointsOf(path), true)),
-    ofOne('popen', [PATH, PATH], (path) => shapes.packPath(pointsOf(path), false)),
+    entry('area', [BOX], FLOAT8, boxArea),
+    entry('area', [CIRCLE], FLOAT8, circleArea),
+    entry('area', [PATH], FLOAT8, pathArea),
+    ...[BOX, CIRCLE].map((type) => entry('center', [type], POINT, center)),
+    entry('diagonal', [BOX], LSEG, (box) => box),
+    entry('width', [BOX], FLOAT8, (box) => sizeOf(box, 'x')),
+    entry('height', [BOX], FLOAT8, (box) => sizeOf(box, 'y')),
+    entry('radius', [CIRCLE], FLOAT8, radiusOf),
+    entry('diameter', [CIRCLE], FLOAT8, (circle) => radiusOf(circle) * 2),
+    ...[LSEG, PATH].map((type) => entry('length', [type], FLOAT8, (of) => lengthOf(type, of))),
+    ...[PATH, POLYGON].map((type) => entry('npoints', [type], INT4, countOf)),
+    entry('isclosed', [PATH], BOOL, shapes.isClosedPath),
+    entry('isopen', [PATH], BOOL, (path) => !shapes.isClosedPath(path)),
+    entry('pclose', [PATH], PATH, (path) => shapes.packPath(pointsOf(path), true)),
+    entry('popen', [PATH], PATH, (path) => shapes.packPath(pointsOf(path), false)),
   ],
 };
 

@@ -1,14 +1,16 @@
 /** Arithmetic of `money`. */
 import { divisionByZero, outOfRange } from '../../errors/sql-error.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Value } from '../../types/datum.ts';
 import { MONEY } from '../../types/modules/money.ts';
 import { roundHalfEven } from '../../types/numeric/rounding.ts';
 import { FLOAT4, FLOAT8, INT2, INT4, INT8 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { folding, infix } from './function-group.ts';
-import type { FunctionGroup, InfixOperator } from './function-group.ts';
+import type { FunctionGroup } from './function-group.ts';
+import type { InfixOperator } from '../operators/operator-entry.ts';
+import { infix } from '../operators/operator-entry.ts';
+import { aggregate, folding } from '../aggregates/aggregate-steps.ts';
 
-type Arithmetic = (cents: Datum, by: Datum) => Datum;
+type Arithmetic<By> = (cents: bigint, by: By) => bigint;
 
 function checked(cents: bigint): bigint {
   if (cents === BigInt.asIntN(64, cents)) return cents;
@@ -20,14 +22,18 @@ function rounded(cents: number): bigint {
   return checked(BigInt(roundHalfEven(cents)));
 }
 
-function divisor(datum: Datum): number | bigint {
+function divisor(datum: number | bigint): number | bigint {
   if (Number(datum) === 0) throw divisionByZero();
-  return datum as number | bigint;
+  return datum;
 }
 
-const add: Arithmetic = (a, b) => checked((a as bigint) + (b as bigint));
+const add: Arithmetic<bigint> = (a, b) => checked(a + b);
 
-function scaling(types: readonly SqlType[], times: Arithmetic, over: Arithmetic): InfixOperator[] {
+function scaling<By extends Value>(
+  types: readonly SqlType<By>[],
+  times: Arithmetic<By>,
+  over: Arithmetic<By>,
+): InfixOperator[] {
   return types.flatMap((type) => [
     infix('*', [MONEY, type, MONEY], times),
     infix('*', [type, MONEY, MONEY], (by, cents) => times(cents, by)),
@@ -38,19 +44,19 @@ function scaling(types: readonly SqlType[], times: Arithmetic, over: Arithmetic)
 export const MONEY_GROUP: FunctionGroup = {
   operators: [
     infix('+', [MONEY, MONEY, MONEY], add),
-    infix('-', [MONEY, MONEY, MONEY], (a, b) => add(a, -(b as bigint))),
+    infix('-', [MONEY, MONEY, MONEY], (a, b) => add(a, -b)),
     infix('/', [MONEY, MONEY, FLOAT8], (a, b) => Number(a) / Number(divisor(b))),
-    ...scaling(
+    ...scaling<number | bigint>(
       [INT2, INT4, INT8],
-      (cents, by) => checked((cents as bigint) * BigInt(by as number | bigint)),
-      (cents, by) => checked((cents as bigint) / BigInt(divisor(by))),
+      (cents, by) => checked(cents * BigInt(by)),
+      (cents, by) => checked(cents / BigInt(divisor(by))),
     ),
     ...scaling(
       [FLOAT4, FLOAT8],
-      (cents, by) => rounded(Number(cents) * (by as number)),
+      (cents, by) => rounded(Number(cents) * by),
       (cents, by) => rounded(Number(cents) / Number(divisor(by))),
     ),
   ],
-  aggregates: [{ name: 'sum', types: [MONEY, MONEY], stepsFor: () => folding(add) }],
+  aggregates: [aggregate('sum', [MONEY], MONEY, folding(add))],
   extremes: [MONEY],
 };

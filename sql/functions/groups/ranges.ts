@@ -1,8 +1,7 @@
 /** Operators, functions and aggregates of range and multirange types (section 9.20 of PostgreSQL's manual). */
-import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { comparatorFor } from '../../types/compare.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum, Value } from '../../types/datum.ts';
 import { contains, difference, intersection, overlap } from '../../types/ranges/range-sets.ts';
 import {
   BoundOrder,
@@ -18,12 +17,15 @@ import type { Span } from '../../types/ranges/range.ts';
 import { BOOL, MULTIRANGES, TEXT, catalogNameOf, subtypeOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
-import { entry, typedEntry } from '../function-entry.ts';
+import { entry, setEntry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import type { BinaryImpl } from '../function-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
-import type { FunctionGroup, InfixOperator } from './function-group.ts';
-import { folding } from './function-group.ts';
+import type { FunctionGroup } from './function-group.ts';
+import type { InfixOperator } from '../operators/operator-entry.ts';
+import { typedInfix } from '../operators/operator-entry.ts';
+import type { ResultOf } from '../signature.ts';
+import { variadic } from '../signature.ts';
+import { aggregate, folding } from '../aggregates/aggregate-steps.ts';
 
 type Spans = readonly Span[];
 type OfTwo<T> = (order: BoundOrder, a: Spans, b: Spans) => T;
@@ -63,14 +65,16 @@ const COMPARISONS: Readonly<Record<string, (order: number) => boolean>> = {
   '>=': (order) => order >= 0,
 };
 
-function testFor(test: OfTwo<boolean>): InfixOperator['implFor'] {
+function testFor(
+  test: OfTwo<boolean>,
+): (left: SqlType, right: SqlType) => (a: ArrayValue, b: ArrayValue) => boolean {
   return (left, right) => {
     const order = new BoundOrder(left);
     return (a, b) => test(order, spansOf(left, a), spansOf(right, b));
   };
 }
 
-function containsValue(type: SqlType): BinaryImpl {
+function containsValue(type: SqlType): (datum: ArrayValue, value: Value) => boolean {
   const order = new BoundOrder(type);
   return (datum, value) => {
     const point = { lower: lowerBound(value, true), upper: upperBound(value, true) };
@@ -81,7 +85,7 @@ function containsValue(type: SqlType): BinaryImpl {
 function combining(
   what: string,
   combine: OfTwo<Spans>,
-): (type: SqlType) => (a: Datum, b: Datum) => Datum {
+): (type: SqlType) => (a: ArrayValue, b: ArrayValue) => ArrayValue {
   return (type) => {
     const order = new BoundOrder(type);
     return (a, b) => {
@@ -98,54 +102,47 @@ const intersecting = combining('intersection', intersection);
 function operatorsOf(kind: (typeof KINDS)[number]): InfixOperator[] {
   const types = [kind, kind, kind] as const;
   return [
-    ...Object.entries(COMPARISONS).map(([symbol, holds]): InfixOperator => {
-      const implFor = (type: SqlType): BinaryImpl => {
+    ...Object.entries(COMPARISONS).map(([symbol, holds]) =>
+      typedInfix(symbol, [kind, kind, BOOL], (type) => {
         const compare = comparatorFor(type);
         return (a, b) => holds(compare(a, b));
-      };
-      return { symbol, types: [kind, kind, BOOL], implFor };
-    }),
-    ...Object.entries(TESTS).flatMap(([symbol, test]) =>
-      KINDS.map((right): InfixOperator => {
-        return { symbol, types: [kind, right, BOOL], implFor: testFor(test) };
       }),
     ),
-    { symbol: '@>', types: [kind, 'anyelement', BOOL], implFor: containsValue },
-    {
-      symbol: '<@',
-      types: ['anyelement', kind, BOOL],
-      implFor(_, type) {
-        const test = containsValue(type);
-        return (value, datum, ctx) => test(datum, value, ctx);
-      },
-    },
-    {
-      symbol: '+',
+    ...Object.entries(TESTS).flatMap(([symbol, test]) =>
+      KINDS.map((right) => typedInfix(symbol, [kind, right, BOOL], testFor(test))),
+    ),
+    typedInfix('@>', [kind, 'anyelement', BOOL], containsValue),
+    typedInfix('<@', ['anyelement', kind, BOOL], (_, type) => {
+      const test = containsValue(type);
+      return (value, datum) => test(datum, value);
+    }),
+    typedInfix(
+      '+',
       types,
-      implFor: combining('union', (order, a, b) => order.merged([...a, ...b])),
-    },
-    { symbol: '-', types, implFor: combining('difference', difference) },
-    { symbol: '*', types, implFor: intersecting },
+      combining('union', (order, a, b) => order.merged([...a, ...b])),
+    ),
+    typedInfix('-', types, combining('difference', difference)),
+    typedInfix('*', types, intersecting),
   ];
 }
 
-function ofHull(
+function ofHull<R extends DeclaredType>(
   name: string,
-  result: DeclaredType,
-  of: (hull: Span | undefined) => Datum,
+  result: R,
+  of: (hull: Span | undefined) => ResultOf<R>,
 ): FunctionEntry[] {
   return KINDS.map((kind) =>
     typedEntry(name, [kind], result, ([type]) => {
-      return ([datum = null]) => of(hullOf(spansOf(must(type), datum)));
+      return (datum) => of(hullOf(spansOf(type, datum)));
     }),
   );
 }
 
-function checkedFlags(flags: Datum): string {
+function checkedFlags(flags: string | null): string {
   if (flags === null) {
     throw new SqlError('22000', 'range constructor flags argument must not be null');
   }
-  if (/^[[(][\])]$/.test(flags as string)) return flags as string;
+  if (/^[[(][\])]$/.test(flags)) return flags;
   throw new SqlError('42601', 'invalid range bound flags', {
     hint: 'Valid values are "[]", "[)", "(]", and "()".',
   });
@@ -158,34 +155,37 @@ export function constructorsOf(multirange: SqlType): FunctionEntry[] {
   const range = subtypeOf(multirange);
   const bound = subtypeOf(range);
   const order = new BoundOrder(range);
-  const makeRange = ([lower = null, upper = null, flags = '[)']: readonly Datum[]): Datum => {
+  const makeRange = (lower: Datum, upper: Datum, flags: string | null): ArrayValue => {
     const [open, close] = checkedFlags(flags);
     return rangeOf(order.span(lowerBound(lower, open === '['), upperBound(upper, close === ']')));
   };
-  const makeMultirange = (ranges: readonly Datum[]): Datum => {
+  const makeMultirange = (ranges: readonly Datum[]): ArrayValue | null => {
     if (!ranges.includes(null)) return unionOf(order, ranges);
     if (ranges.length === 1) return null;
     throw new SqlError('22004', 'multirange values cannot contain null members');
   };
   const isStrict = false;
   return [
-    entry(catalogNameOf(range), [bound, bound], range, makeRange, { isStrict }),
+    entry(
+      catalogNameOf(range),
+      [bound, bound],
+      range,
+      (lower, upper) => makeRange(lower, upper, '[)'),
+      { isStrict },
+    ),
     entry(catalogNameOf(range), [bound, bound, TEXT], range, makeRange, { isStrict }),
-    entry(catalogNameOf(multirange), [], multirange, makeMultirange),
-    entry(catalogNameOf(multirange), [], multirange, makeMultirange, {
-      isStrict,
-      variadicType: range,
-    }),
+    entry(catalogNameOf(multirange), [], multirange, () => makeMultirange([])),
+    entry(catalogNameOf(multirange), [variadic(range)], multirange, makeMultirange, { isStrict }),
   ];
 }
 
-function unionOf(order: BoundOrder, ranges: readonly Datum[]): Datum {
+function unionOf(order: BoundOrder, ranges: readonly Datum[]): ArrayValue {
   return multirangeOf(order.merged(ranges.flatMap((range) => spanOf(range) ?? [])));
 }
 
-function rangeAggSteps(type: SqlType): AggregateSteps<unknown> {
+function rangeAggSteps(type: SqlType): AggregateSteps<ArrayValue[], ArrayValue, ArrayValue | null> {
   const order = new BoundOrder(type);
-  const steps: AggregateSteps<Datum[]> = {
+  return {
     init: () => [],
     step(values, value) {
       values.push(value);
@@ -197,7 +197,6 @@ function rangeAggSteps(type: SqlType): AggregateSteps<unknown> {
       return multirangeOf(order.merged(values.flatMap((value) => spansOf(type, value))));
     },
   };
-  return steps as AggregateSteps<unknown>;
 }
 
 export const RANGE_GROUP: FunctionGroup = {
@@ -213,28 +212,16 @@ export const RANGE_GROUP: FunctionGroup = {
     ...ofHull('upper_inf', BOOL, (hull) => hull?.upper.value === null),
     ...ofHull('range_merge', 'anyrange', rangeOf).slice(1),
     typedEntry('range_merge', ['anyrange', 'anyrange'], 'anyrange', ([type]) => {
-      const order = new BoundOrder(must(type));
-      return (ranges) => rangeOf(hullOf(order.merged(ranges.flatMap((one) => spanOf(one) ?? []))));
+      const order = new BoundOrder(type);
+      return (a, b) => rangeOf(hullOf(order.merged([a, b].flatMap((one) => spanOf(one) ?? []))));
     }),
     typedEntry('multirange', ['anyrange'], 'anymultirange', ([type]) => {
-      return ([range = null]) => multirangeOf(spansOf(must(type), range));
+      return (range) => multirangeOf(spansOf(type, range));
     }),
   ],
-  sets: [
-    {
-      name: 'unnest',
-      argTypes: ['anymultirange'],
-      resultType: 'anyrange',
-      volatility: 'immutable',
-      rows: ([multirange]) => (multirange as ArrayValue).elements,
-    },
-  ],
+  sets: [setEntry('unnest', ['anymultirange'], 'anyrange', (multirange) => multirange.elements)],
   aggregates: KINDS.flatMap((kind) => [
-    { name: 'range_agg', types: [kind, 'anymultirange'], stepsFor: rangeAggSteps },
-    {
-      name: 'range_intersect_agg',
-      types: [kind, kind],
-      stepsFor: (type) => folding(intersecting(type)),
-    },
+    aggregate('range_agg', [kind], 'anymultirange', ([type]) => rangeAggSteps(type)),
+    aggregate('range_intersect_agg', [kind], kind, ([type]) => folding(intersecting(type))),
   ]),
 };

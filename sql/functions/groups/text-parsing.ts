@@ -5,7 +5,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { EMPTY_ARRAY, listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue, Value } from '../../types/datum.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
@@ -27,8 +27,8 @@ import {
   recordOf,
 } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
-import type { FunctionEntry } from '../function-entry.ts';
-import { entry } from '../function-entry.ts';
+import type { FunctionEntry, SetEntry } from '../function-entry.ts';
+import { entry, setEntry } from '../function-entry.ts';
 import type { Configuration } from '../search/configurations.ts';
 import { lexize } from '../search/configurations.ts';
 import { partsOfFilter, textsOfJson, vectorOfTexts } from '../search/documents.ts';
@@ -39,11 +39,13 @@ import { matchesVector } from '../search/matching.ts';
 import { QUERY_READERS } from '../search/queries.ts';
 import { KINDS_IN_ORDER, TOKEN_KINDS, tokensOf } from '../search/tokens.ts';
 import { withoutAccents } from '../search/unaccent.ts';
-import type { SetEntry } from '../set-functions.ts';
 import type { FunctionGroup } from './function-group.ts';
-import { infix } from './function-group.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { rewrittenByRules, wordCounts } from '../search/query-functions.ts';
+import type { Implementation, ParameterList } from '../signature.ts';
+import type { Volatility } from '../function-types.ts';
+import { optional } from '../signature.ts';
+import { infix } from '../operators/operator-entry.ts';
 
 const STABLE = { volatility: 'stable' } as const;
 
@@ -51,36 +53,53 @@ function current(ctx: EvalContext): Configuration {
   return configurationOf(currentConfiguration(ctx), ctx);
 }
 
-/**
- * Builds two overloads: one takes a text search configuration as its first argument, and the other uses the session's
- * default.
- */
-function configured(
+/** Declares a function with and without a text search configuration as its first argument. */
+function configured<A extends Value, R extends Value>(
   name: string,
-  types: readonly SqlType[],
-  result: SqlType,
-  impl: (configuration: Configuration, args: readonly Datum[]) => Datum,
+  type: SqlType<A>,
+  result: SqlType<R>,
+  impl: (configuration: Configuration, value: A) => NoInfer<R>,
 ): FunctionEntry[] {
   return [
-    entry(name, [REGCONFIG, ...types], result, ([oid, ...args], ctx) =>
-      impl(configurationOf(oid, ctx), args),
+    entry(name, [REGCONFIG, type], result, (oid, value, ctx) =>
+      impl(configurationOf(oid, ctx), value),
     ),
-    entry(name, types, result, (args, ctx) => impl(current(ctx), args), STABLE),
+    entry(name, [type], result, (value, ctx) => impl(current(ctx), value), STABLE),
   ];
 }
 
 /** Builds the `ts_headline` overloads for a document type. `map` applies `change` to each string in a document. */
-function headlines(
-  type: SqlType,
-  map: (document: Datum, change: (text: string) => string) => Datum,
+function headlines<T extends Value>(
+  type: SqlType<T>,
+  map: (document: T, change: (text: string) => string) => T,
 ): FunctionEntry[] {
-  return [[], [TEXT]].flatMap((more) =>
-    configured('ts_headline', [type, TSQUERY, ...more], type, (configuration, args) => {
-      const [document = null, query, list = ''] = args;
-      const options = headlineOptions(list as string);
-      return map(document, (text) => headlineOf(configuration, text, queryOf(query), options));
-    }),
-  );
+  const headline = (configuration: Configuration, document: T, query: string, list = ''): T => {
+    const options = headlineOptions(list);
+    return map(document, (text) => headlineOf(configuration, text, queryOf(query), options));
+  };
+  const name = 'ts_headline';
+  return [
+    entry(name, [REGCONFIG, type, TSQUERY], type, (oid, document, query, ctx) =>
+      headline(configurationOf(oid, ctx), document, query),
+    ),
+    entry(
+      name,
+      [type, TSQUERY],
+      type,
+      (document, query, ctx) => headline(current(ctx), document, query),
+      STABLE,
+    ),
+    entry(name, [REGCONFIG, type, TSQUERY, TEXT], type, (oid, document, query, list, ctx) =>
+      headline(configurationOf(oid, ctx), document, query, list),
+    ),
+    entry(
+      name,
+      [type, TSQUERY, TEXT],
+      type,
+      (document, query, list, ctx) => headline(current(ctx), document, query, list),
+      STABLE,
+    ),
+  ];
 }
 
 function withStrings(value: JsonValue, change: (text: string) => string): string {
@@ -100,14 +119,27 @@ function ofJson(type: SqlType): FunctionEntry[] {
   const read = jsonReaderFor(type);
   const vectorOfJson = (
     configuration: Configuration,
-    [value = null, filter]: readonly Datum[],
-  ): Datum => {
+    value: Value,
+    filter?: Uint8Array,
+  ): Uint8Array => {
     const parts = filter === undefined ? ['string'] : partsOfFilter(JsonbNode.of(filter));
     return vectorOfTexts(configuration, textsOfJson(read(value), parts), 1);
   };
   return [
-    ...configured('to_tsvector', [type], TSVECTOR, vectorOfJson),
-    ...configured(`${type.name}_to_tsvector`, [type, JSONB], TSVECTOR, vectorOfJson),
+    ...configured('to_tsvector', type, TSVECTOR, vectorOfJson),
+    entry(
+      `${type.name}_to_tsvector`,
+      [REGCONFIG, type, JSONB],
+      TSVECTOR,
+      (oid, value, filter, ctx) => vectorOfJson(configurationOf(oid, ctx), value, filter),
+    ),
+    entry(
+      `${type.name}_to_tsvector`,
+      [type, JSONB],
+      TSVECTOR,
+      (value, filter, ctx) => vectorOfJson(current(ctx), value, filter),
+      STABLE,
+    ),
     ...headlines(type, (document, change) => {
       const text = withStrings(read(document), change);
       return type === JSONB ? parseJsonb(text) : text;
@@ -115,7 +147,7 @@ function ofJson(type: SqlType): FunctionEntry[] {
   ];
 }
 
-function lexemeDatum(lexeme: string | undefined): Datum {
+function lexemeDatum(lexeme: string | undefined): ArrayValue | null {
   if (lexeme === undefined) return null;
   return lexeme === '' ? EMPTY_ARRAY : listArray([lexeme]);
 }
@@ -124,7 +156,7 @@ function lexemeDatum(lexeme: string | undefined): Datum {
  * Yields the rows of `ts_debug`. Each has a token, its type, the dictionaries consulted, the dictionary that recognized
  * it, and its lexemes.
  */
-function* debugRows(configuration: Configuration, document: string): Iterable<Datum> {
+function* debugRows(configuration: Configuration, document: string): Iterable<ArrayValue> {
   for (const { kind, text } of tokensOf(document)) {
     const dictionaries = configuration[kind] ?? [];
     const knowing = dictionaries.find((each) => lexize(each, text) !== undefined);
@@ -134,54 +166,56 @@ function* debugRows(configuration: Configuration, document: string): Iterable<Da
   }
 }
 
-function rowsOf(
+function rowsOf<const A extends ParameterList>(
   name: string,
-  argTypes: readonly SqlType[],
+  parameters: A,
   columns: string,
-  rows: SetEntry['rows'],
+  rows: Implementation<A, Iterable<ArrayValue>>,
+  volatility: Volatility = 'stable',
 ): SetEntry {
-  const resultType = recordOf(columns.split(' ').map(columnOfText));
-  return { name, argTypes, resultType, volatility: 'stable', rows };
+  return setEntry(name, parameters, recordOf(columns.split(' ').map(columnOfText)), rows, {
+    volatility,
+  });
 }
 
 const EXPLAINED =
   'alias:text description:text token:text dictionaries:regdictionary[] dictionary:regdictionary lexemes:text[]';
 
-function checkParser(parser: Datum | undefined): void {
-  if (parser === DEFAULT_PARSER_OID || /^(pg_catalog\.)?"?default"?$/i.test(parser as string))
-    return;
-  throw new SqlError('42704', `text search parser "${parser as string}" does not exist`);
+function checkParser(parser: string | number): void {
+  if (parser === DEFAULT_PARSER_OID || /^(pg_catalog\.)?"?default"?$/i.test(String(parser))) return;
+  throw new SqlError('42704', `text search parser "${parser}" does not exist`);
 }
 
 const SETS: readonly SetEntry[] = [
-  rowsOf('ts_debug', [TEXT], EXPLAINED, ([text], ctx) => debugRows(current(ctx), text as string)),
-  rowsOf('ts_debug', [REGCONFIG, TEXT], EXPLAINED, ([oid, text], ctx) =>
-    debugRows(configurationOf(oid, ctx), text as string),
+  rowsOf('ts_debug', [TEXT], EXPLAINED, (text, ctx) => debugRows(current(ctx), text)),
+  rowsOf('ts_debug', [REGCONFIG, TEXT], EXPLAINED, (oid, text, ctx) =>
+    debugRows(configurationOf(oid, ctx), text),
   ),
   ...[TEXT, OID].flatMap((type) => [
-    rowsOf('ts_token_type', [type], 'tokid:int4 alias:text description:text', ([parser]) => {
+    rowsOf('ts_token_type', [type], 'tokid:int4 alias:text description:text', (parser) => {
       checkParser(parser);
       return KINDS_IN_ORDER.map((kind, i) => listArray([i + 1, kind, TOKEN_KINDS[kind]]));
     }),
-    rowsOf('ts_parse', [type, TEXT], 'tokid:int4 token:text', ([parser, document]) => {
+    rowsOf('ts_parse', [type, TEXT], 'tokid:int4 token:text', (parser, document) => {
       checkParser(parser);
-      return Array.from(tokensOf(document as string), ({ kind, text }) => {
+      return Array.from(tokensOf(document), ({ kind, text }) => {
         return listArray([KINDS_IN_ORDER.indexOf(kind) + 1, text]);
       });
     }),
   ]),
 ];
 
-const WORD_COUNTS = [[TEXT], [TEXT, TEXT]].map((types): SetEntry => {
-  const counted = rowsOf('ts_stat', types, 'word:text ndoc:int4 nentry:int4', (args, ctx) =>
-    ctx.withQueries(() => wordCounts(args[0] as string, args[1] as string | undefined)),
-  );
-  return { ...counted, volatility: 'volatile' };
-});
+const WORD_COUNTS = rowsOf(
+  'ts_stat',
+  [TEXT, optional(TEXT)],
+  'word:text ndoc:int4 nentry:int4',
+  (query, weights, ctx) => ctx.withQueries(() => wordCounts(query, weights)),
+  'volatile',
+);
 
-function rewriteByRules([datum, rules]: readonly Datum[], ctx: EvalContext): Datum {
+function rewriteByRules(datum: string, rules: string, ctx: EvalContext): string {
   const query = queryOf(datum);
-  return formatQuery(query && ctx.withQueries(() => rewrittenByRules(query, rules as string)));
+  return formatQuery(query && ctx.withQueries(() => rewrittenByRules(query, rules)));
 }
 
 export const TEXT_PARSING_GROUP: FunctionGroup = {
@@ -190,7 +224,7 @@ export const TEXT_PARSING_GROUP: FunctionGroup = {
       '@@',
       [TEXT, TSQUERY, BOOL],
       (text, query, ctx) => {
-        return matchesVector(vectorOfTexts(current(ctx), [text as string]), queryOf(query));
+        return matchesVector(vectorOfTexts(current(ctx), [text]), queryOf(query));
       },
       'stable',
     ),
@@ -198,36 +232,36 @@ export const TEXT_PARSING_GROUP: FunctionGroup = {
       '@@',
       [TEXT, TEXT, BOOL],
       (text, words, ctx) => {
-        const query = QUERY_READERS.plainto_tsquery(current(ctx), words as string);
-        return matchesVector(vectorOfTexts(current(ctx), [text as string]), query);
+        const query = QUERY_READERS.plainto_tsquery(current(ctx), words);
+        return matchesVector(vectorOfTexts(current(ctx), [text]), query);
       },
       'stable',
     ),
   ],
   functions: [
-    ...configured('to_tsvector', [TEXT], TSVECTOR, (configuration, texts) =>
-      vectorOfTexts(configuration, texts as readonly string[]),
+    ...configured('to_tsvector', TEXT, TSVECTOR, (configuration, text) =>
+      vectorOfTexts(configuration, [text]),
     ),
     ...Object.entries(QUERY_READERS).flatMap(([name, read]) =>
-      configured(name, [TEXT], TSQUERY, (configuration, [text]) =>
-        formatQuery(read(configuration, text as string)),
+      configured(name, TEXT, TSQUERY, (configuration, text) =>
+        formatQuery(read(configuration, text)),
       ),
     ),
-    ...headlines(TEXT, (text, change) => change(text as string)),
+    ...headlines(TEXT, (text, change) => change(text)),
     ...[JSON_TYPE, JSONB].flatMap(ofJson),
-    entry('get_current_ts_config', [], REGCONFIG, (_, ctx) => currentConfiguration(ctx), STABLE),
-    entry('ts_lexize', [REGDICTIONARY, TEXT], TEXT_ARRAY, ([oid, text], ctx) =>
-      lexemeDatum(lexize(dictionaryOf(oid, ctx), text as string)),
+    entry('get_current_ts_config', [], REGCONFIG, (ctx) => currentConfiguration(ctx), STABLE),
+    entry('ts_lexize', [REGDICTIONARY, TEXT], TEXT_ARRAY, (oid, text, ctx) =>
+      lexemeDatum(lexize(dictionaryOf(oid, ctx), text)),
     ),
     entry('ts_rewrite', [TSQUERY, TEXT], TSQUERY, rewriteByRules, { volatility: 'volatile' }),
-    entry('unaccent', [TEXT], TEXT, ([text]) => withoutAccents(text as string), STABLE),
+    entry('unaccent', [TEXT], TEXT, (text) => withoutAccents(text), STABLE),
     entry(
       'unaccent',
       [REGDICTIONARY, TEXT],
       TEXT,
-      ([oid, text = null], ctx) => lexize(dictionaryOf(oid, ctx), text as string) ?? text,
+      (oid, text, ctx) => lexize(dictionaryOf(oid, ctx), text) ?? text,
       STABLE,
     ),
   ],
-  sets: [...SETS, ...WORD_COUNTS],
+  sets: [...SETS, WORD_COUNTS],
 };

@@ -1,6 +1,5 @@
 /** Operators and functions of the extension pg_trgm. */
 import { listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
 import { formatFloat4 } from '../../types/numeric/float-format.ts';
 import { BOOL, FLOAT4, TEXT } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
@@ -12,9 +11,10 @@ import {
   thresholdOf,
   thresholdSetting,
 } from '../search/trigrams.ts';
-import type { FunctionGroup, InfixOperator } from './function-group.ts';
-import { infix } from './function-group.ts';
+import type { FunctionGroup } from './function-group.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
+import type { InfixOperator } from '../operators/operator-entry.ts';
+import { infix } from '../operators/operator-entry.ts';
 
 /**
  * For each similarity measure, the symbols of the threshold operator and the distance operator. A second pair names
@@ -36,10 +36,8 @@ const NAMES = Object.keys(SYMBOLS) as readonly SimilarityMeasure[];
 
 function operatorsOf(name: SimilarityMeasure): InfixOperator[] {
   return SYMBOLS[name].flatMap(([isEnough, distance], turn) => {
-    const of = (a: Datum, b: Datum): number =>
-      turn === 0
-        ? SIMILARITY_MEASURES[name](a as string, b as string)
-        : SIMILARITY_MEASURES[name](b as string, a as string);
+    const of = (a: string, b: string): number =>
+      turn === 0 ? SIMILARITY_MEASURES[name](a, b) : SIMILARITY_MEASURES[name](b, a);
     return [
       infix(
         isEnough,
@@ -56,8 +54,8 @@ function limitOf(ctx: EvalContext): number {
   return Math.fround(thresholdOf('similarity', ctx));
 }
 
-function setLimit([limit]: readonly Datum[], ctx: EvalContext): number {
-  ctx.changeSetting(thresholdSetting('similarity'), formatFloat4(limit as number, 1), false);
+function setLimit(limit: number, ctx: EvalContext): number {
+  ctx.changeSetting(thresholdSetting('similarity'), formatFloat4(limit, 1), false);
   return limitOf(ctx);
 }
 
@@ -65,12 +63,10 @@ export const TRIGRAM_GROUP: FunctionGroup = {
   operators: NAMES.flatMap(operatorsOf),
   functions: [
     ...NAMES.map((name) =>
-      entry(name, [TEXT, TEXT], FLOAT4, ([a, b]) =>
-        SIMILARITY_MEASURES[name](a as string, b as string),
-      ),
+      entry(name, [TEXT, TEXT], FLOAT4, (a, b) => SIMILARITY_MEASURES[name](a, b)),
     ),
-    entry('show_trgm', [TEXT], TEXT_ARRAY, ([text]) => listArray(showTrigrams(text as string))),
-    entry('show_limit', [], FLOAT4, (_, ctx) => limitOf(ctx), { volatility: 'stable' }),
+    entry('show_trgm', [TEXT], TEXT_ARRAY, (text) => listArray(showTrigrams(text))),
+    entry('show_limit', [], FLOAT4, (ctx) => limitOf(ctx), { volatility: 'stable' }),
     entry('set_limit', [FLOAT4], FLOAT4, setLimit, { volatility: 'volatile' }),
   ],
 };

@@ -21,10 +21,10 @@ type Pair = readonly [Datum, Datum];
  * Builds an aggregate that collects its inputs in a list and passes the list to `finish`. The result is NULL if there
  * are no rows.
  */
-function collecting<T>(
+function collecting<T, Result>(
   keep: (value: Datum, second: Datum) => T,
-  finish: (values: readonly T[], ctx: EvalContext) => Work<Datum>,
-): AggregateSteps<T[]> {
+  finish: (values: readonly T[], ctx: EvalContext) => Work<Result>,
+): AggregateSteps<T[], Datum, Result | null> {
   return {
     init: () => [],
     step: (values, value, second) => {
@@ -61,7 +61,11 @@ function* joined<T>(
 }
 
 /** Implements `json_agg`. As in PostgreSQL, each array or row after the first starts on a new line. */
-export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<Datum[]> {
+export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<
+  Datum[],
+  Datum,
+  string | null
+> {
   const of = must(type);
   const write = toJsonFor(of);
   const indent = isArrayType(of) || of.name === 'record' ? '\n ' : '';
@@ -75,7 +79,11 @@ export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<Datum
   );
 }
 
-export function arrayAggregateb([type]: readonly SqlType[]): AggregateSteps<Datum[]> {
+export function arrayAggregateb([type]: readonly SqlType[]): AggregateSteps<
+  Datum[],
+  Datum,
+  Uint8Array | null
+> {
   const write = toJsonbFor(must(type));
   return collecting(
     (value) => value,
@@ -88,7 +96,11 @@ function named(name: Datum, value: Datum): Pair {
   throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'field name must not be null');
 }
 
-export function objectAggregate([name, type]: readonly SqlType[]): AggregateSteps<Pair[]> {
+export function objectAggregate([name, type]: readonly SqlType[]): AggregateSteps<
+  Pair[],
+  Datum,
+  string | null
+> {
   const key = toKeyFor(must(name));
   const write = toJsonFor(must(type));
   return collecting(named, (pairs, ctx) => {
@@ -97,8 +109,11 @@ export function objectAggregate([name, type]: readonly SqlType[]): AggregateStep
     return joined(pairs, member, ['{ ', ', ', ' }']);
   });
 }
-
-export function objectAggregateb([name, type]: readonly SqlType[]): AggregateSteps<Pair[]> {
+export function objectAggregateb([name, type]: readonly SqlType[]): AggregateSteps<
+  Pair[],
+  Datum,
+  Uint8Array | null
+> {
   const key = toKeyFor(must(name));
   const write = toJsonbFor(must(type));
   return collecting(named, (pairs, ctx) => {

@@ -2,17 +2,18 @@
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum, Value } from '../../types/datum.ts';
 import type { JsonbEntry } from '../../types/json/jsonb-writer.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
 import { BOOL, JSONB, JSON_TYPE, RECORD } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import type { ScalarImpl } from '../function-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
+import { optional, variadic } from '../signature.ts';
+import type { EvalContext } from '../eval-context.ts';
 
 const ANY = { isStrict: false, volatility: 'stable' } as const;
 const STABLE = { volatility: 'stable' } as const;
@@ -21,24 +22,32 @@ const STABLE = { volatility: 'stable' } as const;
  * Builds two overloads: one takes only the value, and the other also takes a flag that puts line feeds between
  * top-level members.
  */
-function prettyOverloads(name: string, type: DeclaredType): readonly FunctionEntry[] {
-  const implFor = ([of]: readonly SqlType[]): ScalarImpl => {
-    const plain = toJsonFor(must(of));
-    const pretty = toJsonFor(must(of), ',\n ');
-    return ([value = null, isPretty], ctx) => (isPretty === true ? pretty : plain)(value, ctx);
-  };
-  return [[type], [type, BOOL]].map((types) => typedEntry(name, types, JSON_TYPE, implFor, STABLE));
+function prettyEntry(name: string, type: DeclaredType): FunctionEntry {
+  return typedEntry(
+    name,
+    [type, optional(BOOL)],
+    JSON_TYPE,
+    ([of]) => {
+      const plain = toJsonFor(of);
+      const pretty = toJsonFor(of, ',\n ');
+      return (value, isPretty, ctx) => (isPretty === true ? pretty : plain)(value, ctx);
+    },
+    STABLE,
+  );
 }
 
+type Build<T> = (values: readonly Datum[], ctx: EvalContext) => T;
+type BuildFor<T> = (types: readonly SqlType[]) => Build<T>;
+
 /** Builds the overloads of a variadic function that accepts any number of arguments, including none. */
-function variadicOverloads(
+function variadicOverloads<T extends Value>(
   name: string,
-  result: SqlType,
-  implFor: FunctionEntry['implFor'],
+  result: SqlType<T>,
+  buildFor: BuildFor<NoInfer<T>>,
 ): FunctionEntry[] {
   return [
-    entry(name, [], result, implFor([]), ANY),
-    typedEntry(name, [], result, implFor, { ...ANY, variadicType: 'any' }),
+    entry(name, [], result, (ctx) => buildFor([])([], ctx), ANY),
+    typedEntry(name, [variadic('any')], result, buildFor, ANY),
   ];
 }
 
@@ -67,9 +76,9 @@ function pairsOf<T>(
  * Defers `implFor` to the first call, so that invalid argument types raise their error at execution instead of at
  * binding.
  */
-function lazily(implFor: FunctionEntry['implFor']): FunctionEntry['implFor'] {
+function lazily<T>(implFor: BuildFor<T>): BuildFor<T> {
   return (types) => {
-    let impl: ScalarImpl | undefined;
+    let impl: Build<T> | undefined;
     return (args, ctx) => (impl ??= implFor(types))(args, ctx);
   };
 }
@@ -100,12 +109,12 @@ const buildObjectb = lazily((types) => {
   };
 });
 
-function buildArray(types: readonly SqlType[]): ScalarImpl {
+function buildArray(types: readonly SqlType[]): Build<string> {
   const values = types.map((type) => toJsonFor(type));
   return (args, ctx) => `[${values.map((value, i) => value(args[i] ?? null, ctx)).join(', ')}]`;
 }
 
-function buildArrayb(types: readonly SqlType[]): ScalarImpl {
+function buildArrayb(types: readonly SqlType[]): Build<Uint8Array> {
   const values = types.map(toJsonbFor);
   return (args, ctx) => {
     const elements = values.map((value, i) => value(args[i] ?? null, ctx));
@@ -115,13 +124,13 @@ function buildArrayb(types: readonly SqlType[]): ScalarImpl {
 
 type TextPair = readonly [string, string | null];
 
+type Texts = ArrayValue<string | null>;
+
 /**
  * Extracts the key-value pairs for `json_object`. The input is one array of alternating keys and values, one two-column
  * array, or an array of keys and an array of values.
  */
-function textPairs([first, second]: readonly Datum[]): readonly TextPair[] {
-  const { lengths, elements } = first as ArrayValue;
-  const others = second as ArrayValue | undefined;
+function textPairs({ lengths, elements }: Texts, others: Texts | undefined): readonly TextPair[] {
   const isMisshapen =
     others === undefined
       ? lengths.length > 2
@@ -140,8 +149,8 @@ function textPairs([first, second]: readonly Datum[]): readonly TextPair[] {
   });
 }
 
-function pair(name: Datum, value: Datum): TextPair {
-  if (name !== null) return [name as string, value as string | null];
+function pair(name: string | null, value: string | null): TextPair {
+  if (name !== null) return [name, value];
   throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'null value not allowed for object key');
 }
 
@@ -149,15 +158,15 @@ function misshapen(message: string): SqlError {
   return new SqlError(SQLSTATE.ARRAY_SUBSCRIPT_ERROR, message);
 }
 
-const objectOfTexts: ScalarImpl = (args) => {
-  const members = textPairs(args).map(([name, value]) => {
+const objectOfTexts = (first: Texts, second: Texts | undefined): string => {
+  const members = textPairs(first, second).map(([name, value]) => {
     return `${JSON.stringify(name)} : ${JSON.stringify(value)}`;
   });
   return `{${members.join(', ')}}`;
 };
 
-const objectbOfTexts: ScalarImpl = (args) => {
-  const entries = textPairs(args).map(([name, value]): JsonbEntry => {
+const objectbOfTexts = (first: Texts, second: Texts | undefined): Uint8Array => {
+  const entries = textPairs(first, second).map(([name, value]): JsonbEntry => {
     return [name, (out) => (value === null ? out.scalar('null') : out.string(value))];
   });
   return JsonbWriter.make((out) => out.object(entries));
@@ -169,8 +178,8 @@ export const JSON_BUILDERS: readonly FunctionEntry[] = [
     ['anyelement'],
     JSON_TYPE,
     ([type]) => {
-      const convert = toJsonFor(must(type));
-      return ([value = null], ctx) => convert(value, ctx);
+      const convert = toJsonFor(type);
+      return (value, ctx) => convert(value, ctx);
     },
     STABLE,
   ),
@@ -179,19 +188,17 @@ export const JSON_BUILDERS: readonly FunctionEntry[] = [
     ['anyelement'],
     JSONB,
     ([type]) => {
-      const convert = toJsonbFor(must(type));
-      return ([value = null], ctx) => JsonbWriter.make(convert(value, ctx));
+      const convert = toJsonbFor(type);
+      return (value, ctx) => JsonbWriter.make(convert(value, ctx));
     },
     STABLE,
   ),
-  ...prettyOverloads('row_to_json', RECORD),
-  ...prettyOverloads('array_to_json', 'anyarray'),
+  prettyEntry('row_to_json', RECORD),
+  prettyEntry('array_to_json', 'anyarray'),
   ...variadicOverloads('json_build_array', JSON_TYPE, buildArray),
   ...variadicOverloads('jsonb_build_array', JSONB, buildArrayb),
   ...variadicOverloads('json_build_object', JSON_TYPE, buildObject),
   ...variadicOverloads('jsonb_build_object', JSONB, buildObjectb),
-  ...[[TEXT_ARRAY], [TEXT_ARRAY, TEXT_ARRAY]].flatMap((types) => [
-    entry('json_object', types, JSON_TYPE, objectOfTexts),
-    entry('jsonb_object', types, JSONB, objectbOfTexts),
-  ]),
+  entry('json_object', [TEXT_ARRAY, optional(TEXT_ARRAY)], JSON_TYPE, objectOfTexts),
+  entry('jsonb_object', [TEXT_ARRAY, optional(TEXT_ARRAY)], JSONB, objectbOfTexts),
 ];

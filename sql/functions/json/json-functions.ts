@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
@@ -21,6 +21,9 @@ import type { PathStep } from './json-path.ts';
 import { follow, pathOf } from './json-path.ts';
 import { copyOf } from './jsonb-change.ts';
 import { deletePath, setPath } from './jsonb-set.ts';
+import { optional, variadic } from '../signature.ts';
+import { must } from '../../../src/base/assert.ts';
+import { functionOfOperator } from '../operators/operator-entry.ts';
 
 /** Implements `json_typeof`, which reports both `true` and `false` as `boolean`. */
 function typeNameOf({ kind }: JsonValue): string {
@@ -75,33 +78,37 @@ function strippedb(node: JsonbNode): WriteJsonb {
 /** Builds the functions that exist for both json and jsonb. */
 function commonFunctions(type: SqlType): readonly FunctionEntry[] {
   const read = jsonReaderFor(type);
-  const find = ([value = null, ...path]: readonly Datum[]): JsonValue | undefined =>
-    follow(read(value), path as readonly PathStep[]);
+
   return [
-    entry(`${type.name}_typeof`, [type], TEXT, ([value = null]) => typeNameOf(read(value))),
-    entry(`${type.name}_array_length`, [type], INT4, ([value = null]) => lengthOf(read(value))),
-    entry(`${type.name}_extract_path`, [type], type, (args) => find(args)?.datum ?? null, {
-      variadicType: TEXT,
-    }),
-    entry(`${type.name}_extract_path_text`, [type], TEXT, (args) => find(args)?.shown ?? null, {
-      variadicType: TEXT,
-    }),
+    entry(`${type.name}_typeof`, [type], TEXT, (value) => typeNameOf(read(value))),
+    entry(`${type.name}_array_length`, [type], INT4, (value) => lengthOf(read(value))),
+    entry(
+      `${type.name}_extract_path`,
+      [type, variadic(TEXT)],
+      type,
+      (value, path) => follow(read(value), path)?.datum ?? null,
+    ),
+    entry(
+      `${type.name}_extract_path_text`,
+      [type, variadic(TEXT)],
+      TEXT,
+      (value, path) => follow(read(value), path)?.shown ?? null,
+    ),
   ];
 }
 
 const JSON_NULL = parseJsonb('null');
 
-function setLax(args: readonly Datum[]): Datum {
-  const [target = null, path = null, value = null, creates = true, treatment = 'use_json_null'] =
-    args;
+function setLax(
+  target: Uint8Array | null,
+  path: ArrayValue<PathStep> | null,
+  value: Uint8Array | null,
+  creates: boolean | null = true,
+  treatment: string | null = 'use_json_null',
+): Uint8Array | null {
   if (target === null || path === null || creates === null) return null;
-  const set = (by: Datum): Datum =>
-    setPath(
-      JsonbNode.of(target),
-      pathOf(path),
-      JsonbNode.of(by),
-      creates === true ? 'set' : 'replace',
-    );
+  const set = (by: Uint8Array): Uint8Array =>
+    setPath(JsonbNode.of(target), pathOf(path), JsonbNode.of(by), creates ? 'set' : 'replace');
   if (value !== null) return set(value);
   switch (treatment) {
     case 'use_json_null':
@@ -126,16 +133,18 @@ function setLax(args: readonly Datum[]): Datum {
 
 const TARGET = [JSONB, TEXT_ARRAY, JSONB] as const;
 
-/** Builds the overloads of `jsonb_set` or `jsonb_insert`, with and without the final boolean argument. */
-function setPathOverloads(
+/** Declares `jsonb_set` or `jsonb_insert`. `byDefault` is the default of the final boolean argument. */
+function setPathEntry(
   name: string,
   changeFor: (isAsked: boolean) => 'set' | 'replace' | 'before' | 'after',
   byDefault: boolean,
-): readonly FunctionEntry[] {
-  return [TARGET, [...TARGET, BOOL]].map((types) =>
-    entry(name, types, JSONB, ([target = null, path = null, value = null, isAsked = byDefault]) =>
-      setPath(JsonbNode.of(target), pathOf(path), JsonbNode.of(value), changeFor(isAsked === true)),
-    ),
+): FunctionEntry {
+  return entry(
+    name,
+    [...TARGET, optional(BOOL)],
+    JSONB,
+    (target, path, value, isAsked = byDefault) =>
+      setPath(JsonbNode.of(target), pathOf(path), JsonbNode.of(value), changeFor(isAsked)),
   );
 }
 
@@ -160,32 +169,28 @@ const NAMES: ReadonlyMap<string, string> = new Map([
   ['#- array', 'delete_path'],
 ]);
 
-const BY_NAME = JSON_OPERATORS.flatMap(({ symbol, types, implFor }): readonly FunctionEntry[] => {
-  const [left, right, result] = types;
-  const name = NAMES.get(`${symbol} ${right.name}`);
-  if (name === undefined) return [];
-  const impl = implFor();
-  return [
-    entry(`${left.name}_${name}`, [left, right], result, ([a = null, b = null], ctx) => {
-      return impl(a, b, ctx);
-    }),
-  ];
+const BY_NAME = JSON_OPERATORS.flatMap((operator) => {
+  const [left, right] = operator.argTypes.map((type) =>
+    typeof type === 'string' ? type : type.name,
+  );
+  const name = NAMES.get(`${operator.symbol} ${must(right)}`);
+  return name === undefined ? [] : [functionOfOperator(`${must(left)}_${name}`, operator)];
 });
 
 export const JSON_FUNCTIONS: readonly FunctionEntry[] = [
   ...commonFunctions(JSON_TYPE),
   ...commonFunctions(JSONB),
   ...BY_NAME,
-  entry('json_strip_nulls', [JSON_TYPE], JSON_TYPE, ([value = null]) =>
+  entry('json_strip_nulls', [JSON_TYPE], JSON_TYPE, (value) =>
     stripped(jsonReaderFor(JSON_TYPE)(value)),
   ),
-  entry('jsonb_strip_nulls', [JSONB], JSONB, ([value = null]) =>
+  entry('jsonb_strip_nulls', [JSONB], JSONB, (value) =>
     JsonbWriter.make(strippedb(JsonbNode.of(value))),
   ),
-  entry('jsonb_pretty', [JSONB], TEXT, ([value = null]) => prettyJsonb(JsonbNode.of(value))),
-  ...setPathOverloads('jsonb_set', (creates) => (creates ? 'set' : 'replace'), true),
-  ...setPathOverloads('jsonb_insert', (isAfter) => (isAfter ? 'after' : 'before'), false),
-  ...[TARGET, [...TARGET, BOOL], [...TARGET, BOOL, TEXT]].map((types) =>
-    entry('jsonb_set_lax', types, JSONB, setLax, { isStrict: false }),
-  ),
+  entry('jsonb_pretty', [JSONB], TEXT, (value) => prettyJsonb(JsonbNode.of(value))),
+  setPathEntry('jsonb_set', (creates) => (creates ? 'set' : 'replace'), true),
+  setPathEntry('jsonb_insert', (isAfter) => (isAfter ? 'after' : 'before'), false),
+  entry('jsonb_set_lax', [...TARGET, optional(BOOL), optional(TEXT)], JSONB, setLax, {
+    isStrict: false,
+  }),
 ];

@@ -1,34 +1,21 @@
 /**
  * The json and jsonb operators other than comparisons. Their implementations also back the equivalent named functions.
  */
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue, Value } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { BOOL, INT4, JSONB, JSONPATH, JSON_TYPE, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { BinaryImpl } from '../function-types.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { concatenateJsonb, withoutKey, withoutKeys, withoutIndex } from './jsonb-change.ts';
 import { containsJsonb } from './jsonb-containment.ts';
 import { deletePath } from './jsonb-set.ts';
-import { follow, pathOf, stepsOf } from './json-path.ts';
+import { follow, pathOf } from './json-path.ts';
 import { PATH_EXISTS, PATH_MATCHES } from './path-functions.ts';
 import { countNodes } from './step-counter.ts';
-
-interface JsonOperator {
-  readonly symbol: string;
-  readonly types: readonly [SqlType, SqlType, SqlType];
-  readonly implFor: () => BinaryImpl;
-}
-
-function operator(
-  symbol: string,
-  types: readonly [SqlType, SqlType, SqlType],
-  impl: BinaryImpl,
-): JsonOperator {
-  return { symbol, types, implFor: () => impl };
-}
+import type { InfixOperator } from '../operators/operator-entry.ts';
+import { infix } from '../operators/operator-entry.ts';
 
 /** Looks up an array element for `->`. As in PostgreSQL, a jsonb scalar acts as an array of one element. */
 function elementOf(value: JsonValue, place: number): JsonValue | undefined {
@@ -36,20 +23,21 @@ function elementOf(value: JsonValue, place: number): JsonValue | undefined {
   return isScalar && (place === 0 || place === -1) ? value : value.findElement(place);
 }
 
-type Find = (value: JsonValue, by: Datum) => JsonValue | undefined;
-
-const FINDERS: readonly (readonly [string, SqlType, Find])[] = [
-  ['->', TEXT, (value, key) => value.find(key as string)],
-  ['->', INT4, (value, place) => elementOf(value, place as number)],
-  ['#>', TEXT_ARRAY, (value, path) => follow(value, stepsOf(path))],
-];
-
-function accessors(type: SqlType): readonly JsonOperator[] {
+function accessors(type: SqlType): readonly InfixOperator[] {
   const read = jsonReaderFor(type);
-  return FINDERS.flatMap(([symbol, by, find]) => [
-    operator(symbol, [type, by, type], (value, key) => find(read(value), key)?.datum ?? null),
-    operator(`${symbol}>`, [type, by, TEXT], (value, key) => find(read(value), key)?.shown ?? null),
-  ]);
+  const accessor = <By extends Value>(
+    symbol: string,
+    by: SqlType<By>,
+    find: (value: JsonValue, by: By) => JsonValue | undefined,
+  ): InfixOperator[] => [
+    infix(symbol, [type, by, type], (value, key) => find(read(value), key)?.datum ?? null),
+    infix(`${symbol}>`, [type, by, TEXT], (value, key) => find(read(value), key)?.shown ?? null),
+  ];
+  return [
+    ...accessor('->', TEXT, (value, key) => value.find(key)),
+    ...accessor('->', INT4, elementOf),
+    ...accessor('#>', TEXT_ARRAY, (value, path) => follow(value, path.elements)),
+  ];
 }
 
 /**
@@ -65,10 +53,12 @@ export function hasKey(node: JsonbNode, key: string): boolean {
 }
 
 /** Builds `?|` or `?&`. NULLs in the array of keys are ignored. */
-function hasKeys(quantifier: 'some' | 'every'): BinaryImpl {
+function hasKeys(
+  quantifier: 'some' | 'every',
+): (value: Uint8Array, keys: ArrayValue<string | null>) => boolean {
   return (value, keys) => {
     const node = JsonbNode.of(value);
-    const names = stepsOf(keys).filter((key) => key !== null);
+    const names = keys.elements.filter((key) => key !== null);
     if (node.kind !== 'array') return names[quantifier]((key) => hasKey(node, key));
     countNodes(names.length);
     const missing = new Set(names);
@@ -78,35 +68,35 @@ function hasKeys(quantifier: 'some' | 'every'): BinaryImpl {
 }
 
 const ofNodes =
-  (impl: (left: JsonbNode, right: JsonbNode) => Datum): BinaryImpl =>
-  (left, right) =>
+  <T>(impl: (left: JsonbNode, right: JsonbNode) => T) =>
+  (left: Uint8Array, right: Uint8Array): T =>
     impl(JsonbNode.of(left), JsonbNode.of(right));
 
-export const JSON_OPERATORS: readonly JsonOperator[] = [
+export const JSON_OPERATORS: readonly InfixOperator[] = [
   ...accessors(JSON_TYPE),
   ...accessors(JSONB),
-  operator('@>', [JSONB, JSONB, BOOL], ofNodes(containsJsonb)),
-  operator(
+  infix('@>', [JSONB, JSONB, BOOL], ofNodes(containsJsonb)),
+  infix(
     '<@',
     [JSONB, JSONB, BOOL],
     ofNodes((part, whole) => containsJsonb(whole, part)),
   ),
-  operator('@?', [JSONB, JSONPATH, BOOL], PATH_EXISTS),
-  operator('@@', [JSONB, JSONPATH, BOOL], PATH_MATCHES),
-  operator('?', [JSONB, TEXT, BOOL], (value, key) => hasKey(JsonbNode.of(value), key as string)),
-  operator('?|', [JSONB, TEXT_ARRAY, BOOL], hasKeys('some')),
-  operator('?&', [JSONB, TEXT_ARRAY, BOOL], hasKeys('every')),
-  operator('||', [JSONB, JSONB, JSONB], ofNodes(concatenateJsonb)),
-  operator('-', [JSONB, TEXT, JSONB], (value, key) => {
-    return withoutKey(JsonbNode.of(value), key as string);
+  infix('@?', [JSONB, JSONPATH, BOOL], PATH_EXISTS),
+  infix('@@', [JSONB, JSONPATH, BOOL], PATH_MATCHES),
+  infix('?', [JSONB, TEXT, BOOL], (value, key) => hasKey(JsonbNode.of(value), key)),
+  infix('?|', [JSONB, TEXT_ARRAY, BOOL], hasKeys('some')),
+  infix('?&', [JSONB, TEXT_ARRAY, BOOL], hasKeys('every')),
+  infix('||', [JSONB, JSONB, JSONB], ofNodes(concatenateJsonb)),
+  infix('-', [JSONB, TEXT, JSONB], (value, key) => {
+    return withoutKey(JsonbNode.of(value), key);
   }),
-  operator('-', [JSONB, INT4, JSONB], (value, place) => {
-    return withoutIndex(JsonbNode.of(value), place as number);
+  infix('-', [JSONB, INT4, JSONB], (value, place) => {
+    return withoutIndex(JsonbNode.of(value), place);
   }),
-  operator('-', [JSONB, TEXT_ARRAY, JSONB], (value, keys) => {
+  infix('-', [JSONB, TEXT_ARRAY, JSONB], (value, keys) => {
     return withoutKeys(JsonbNode.of(value), pathOf(keys));
   }),
-  operator('#-', [JSONB, TEXT_ARRAY, JSONB], (value, path) => {
+  infix('#-', [JSONB, TEXT_ARRAY, JSONB], (value, path) => {
     return deletePath(JsonbNode.of(value), pathOf(path));
   }),
 ];

@@ -1,19 +1,14 @@
 /** JSON paths given as text arrays, such as `{a,0,b}`. A number indexes into an array, where -1 is the last element. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';
 
 export type PathStep = string | null;
 
-/** Returns the steps of a path used for a lookup. A multidimensional array is flattened. */
-export function stepsOf(datum: Datum): readonly PathStep[] {
-  return (datum as ArrayValue).elements as readonly PathStep[];
-}
-
 /** Returns the steps of a path used for a modification. A multidimensional array is an error. */
-export function pathOf(datum: Datum): readonly PathStep[] {
-  if ((datum as ArrayValue).lengths.length <= 1) return stepsOf(datum);
+export function pathOf({ lengths, elements }: ArrayValue<PathStep>): readonly PathStep[] {
+  if (lengths.length <= 1) return elements;
   throw new SqlError(SQLSTATE.ARRAY_SUBSCRIPT_ERROR, 'wrong number of array subscripts');
 }
 

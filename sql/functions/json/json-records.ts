@@ -20,9 +20,10 @@ import {
 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
-import type { SetEntry } from '../set-functions.ts';
 import { invalid, kindNameOf } from './json-functions.ts';
 import { countNodes } from './step-counter.ts';
+import type { SetEntry } from '../function-entry.ts';
+import { recordSetEntry } from '../function-entry.ts';
 
 /**
  * Converts a JSON value to a column's type. For a composite column, `base` supplies the fields that the object lacks.
@@ -173,7 +174,7 @@ function recordsOf(type: SqlType): readonly SetEntry[] {
       }
     };
   };
-  const shared = { volatility: 'stable', isStrict: false } as const;
+  const options = { volatility: 'stable', isStrict: false } as const;
   const kinds = [
     { suffix: '', rowsOf: oneRow },
     { suffix: 'set', rowsOf: manyRows },
@@ -182,29 +183,33 @@ function recordsOf(type: SqlType): readonly SetEntry[] {
     const [to, populate] = ['to', 'populate'].map((verb) => `${type.name}_${verb}_record${suffix}`);
     const [toName = '', populateName = ''] = [to, populate];
     return [
-      {
-        ...shared,
-        name: toName,
-        argTypes: [type],
-        resultType: RECORD,
-        rows: () => withoutDefinitions(toName),
-        rowsAs: (row) => {
-          const rows = rowsOf(row, toName);
-          return ([value = null], ctx) => rows(value, ctx, null);
+      recordSetEntry(
+        toName,
+        [type],
+        RECORD,
+        {
+          of: (row) => {
+            const rows = rowsOf(row, toName);
+            return (value, ctx) => rows(value, ctx, null);
+          },
+          refuse: () => withoutDefinitions(toName),
         },
-      },
-      {
-        ...shared,
-        name: populateName,
-        argTypes: ['anyelement', type],
-        resultType: 'anyelement',
-        rows: () => withoutDefinitions(populateName),
-        rowsAs: (row) => {
-          if (row.name !== 'record') throw noRow(populateName);
-          const rows = rowsOf(row, populateName);
-          return ([base = null, value = null], ctx) => rows(value, ctx, base as ArrayValue | null);
+        options,
+      ),
+      recordSetEntry(
+        populateName,
+        ['anyelement', type],
+        'anyelement',
+        {
+          of: (row) => {
+            if (row.name !== 'record') throw noRow(populateName);
+            const rows = rowsOf(row, populateName);
+            return (base, value, ctx) => rows(value, ctx, base as ArrayValue | null);
+          },
+          refuse: () => withoutDefinitions(populateName),
         },
-      },
+        options,
+      ),
     ];
   });
 }

@@ -1,12 +1,13 @@
 /** Set-returning functions that produce one row per element or field of a json or jsonb value. */
 import { listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Value } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import type { JsonValue } from '../../types/json/json-value.ts';
 import { JSONB, JSON_TYPE, TEXT, recordOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { SetEntry } from '../set-functions.ts';
 import { invalid, kindNameOf } from './json-functions.ts';
+import type { SetEntry } from '../function-entry.ts';
+import { setEntry } from '../function-entry.ts';
 
 /**
  * Returns the elements of an array. As in PostgreSQL, the error for a non-array is worded differently for json and
@@ -44,46 +45,38 @@ function* namesOf(name: string, value: JsonValue): Iterable<string> {
 
 function setsOf(type: SqlType): readonly SetEntry[] {
   const read = jsonReaderFor(type);
-  const shared = { argTypes: [type], volatility: 'immutable' } as const;
-  const forms = [
-    { suffix: '', result: type, show: (value: JsonValue): Datum => value.datum },
-    { suffix: '_text', result: TEXT, show: (value: JsonValue): Datum => value.shown },
-  ];
+  const members = <T extends Value>(
+    suffix: string,
+    result: SqlType<T>,
+    show: (value: JsonValue) => T | null,
+  ): SetEntry[] => {
+    const elements = `${type.name}_array_elements${suffix}`;
+    const each = `${type.name}_each${suffix}`;
+    const pair = recordOf([
+      { name: 'key', type: TEXT },
+      { name: 'value', type: result },
+    ]);
+    return [
+      setEntry(
+        elements,
+        [type],
+        result,
+        function* (value) {
+          for (const element of elementsOf(elements, type, read(value))) yield show(element);
+        },
+        { columnName: 'value' },
+      ),
+      setEntry(each, [type], pair, function* (value) {
+        for (const [key, member] of entriesOf(each, type, read(value)))
+          yield listArray([key, show(member)]);
+      }),
+    ];
+  };
+  const keys = `${type.name}_object_keys`;
   return [
-    ...forms.flatMap(({ suffix, result, show }): readonly SetEntry[] => {
-      const elements = `${type.name}_array_elements${suffix}`;
-      const each = `${type.name}_each${suffix}`;
-      return [
-        {
-          ...shared,
-          name: elements,
-          resultType: result,
-          columnName: 'value',
-          *rows([value = null]) {
-            for (const element of elementsOf(elements, type, read(value))) yield show(element);
-          },
-        },
-        {
-          ...shared,
-          name: each,
-          resultType: recordOf([
-            { name: 'key', type: TEXT },
-            { name: 'value', type: result },
-          ]),
-          *rows([value = null]) {
-            for (const [key, member] of entriesOf(each, type, read(value))) {
-              yield listArray([key, show(member)]);
-            }
-          },
-        },
-      ];
-    }),
-    {
-      ...shared,
-      name: `${type.name}_object_keys`,
-      resultType: TEXT,
-      rows: ([value = null]) => namesOf(`${type.name}_object_keys`, read(value)),
-    },
+    ...members('', type, (value) => value.datum),
+    ...members('_text', TEXT, (value) => value.shown),
+    setEntry(keys, [type], TEXT, (value) => namesOf(keys, read(value))),
   ];
 }
 

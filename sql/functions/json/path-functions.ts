@@ -2,21 +2,20 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Value } from '../../types/datum.ts';
 import { parseJsonPath } from '../../types/json/json-path-parser.ts';
 import type { ParsedJsonPath } from '../../types/json/json-path-parser.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { JsonbWriter, parseJsonb } from '../../types/json/jsonb-writer.ts';
 import { BOOL, JSONB, JSONPATH } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
-import { entry } from '../function-entry.ts';
-import type { FunctionEntry } from '../function-entry.ts';
-import type { BinaryImpl } from '../function-types.ts';
-import type { SetEntry } from '../set-functions.ts';
+import { entry, setEntry } from '../function-entry.ts';
+import type { FunctionEntry, SetEntry } from '../function-entry.ts';
 import { copyOf } from './jsonb-change.ts';
 import { PathEvaluator } from './path-evaluator.ts';
 import { PathFailure, asNode } from './path-values.ts';
 import { PatternCache } from '../text/pattern-cache.ts';
+import { optional } from '../signature.ts';
 
 const pathCache = new PatternCache<ParsedJsonPath>();
 
@@ -35,8 +34,16 @@ interface PathQuery {
  * Prepares a path query from the arguments `target`, `path`, `vars` and `silent`. The last two are optional. Operators
  * pass NULL for `vars`.
  */
-function pathQueryOf(args: readonly Datum[], usesZone: boolean, ctx: EvalContext): PathQuery {
-  const [target = null, path = null, vars = NO_VARIABLES, isSilent = false] = args;
+type PathArguments = [
+  target: Uint8Array,
+  path: string,
+  vars: Uint8Array | null | undefined,
+  isSilent: boolean | undefined,
+  ctx: EvalContext,
+];
+
+function pathQueryOf(usesZone: boolean, ...args: PathArguments): PathQuery {
+  const [target, path, vars = NO_VARIABLES, isSilent = false, ctx] = args;
   const variables = vars === null ? undefined : JsonbNode.of(vars);
   if (variables !== undefined && variables.kind !== 'object') {
     throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, '"vars" argument is not an object', {
@@ -45,8 +52,8 @@ function pathQueryOf(args: readonly Datum[], usesZone: boolean, ctx: EvalContext
   }
   const input = { root: JsonbNode.of(target), variables, usesZone, ctx };
   return {
-    evaluator: new PathEvaluator(pathOf(path as string), input),
-    isSilent: isSilent === true,
+    evaluator: new PathEvaluator(pathOf(path), input),
+    isSilent,
   };
 }
 
@@ -73,15 +80,15 @@ function valuesOf(question: PathQuery): readonly JsonbNode[] {
   return runPathQuery(question, gather, () => found);
 }
 
-function exists(question: PathQuery): Datum {
-  return runPathQuery<Datum>(
+function exists(question: PathQuery): boolean | null {
+  return runPathQuery<boolean | null>(
     question,
     () => question.evaluator.hasValues(),
     () => null,
   );
 }
 
-function matches(question: PathQuery): Datum {
+function matches(question: PathQuery): boolean | null {
   const [only, more] = valuesOf(question);
   if (more === undefined && (only?.kind === 'true' || only?.kind === 'false')) {
     return only.kind === 'true';
@@ -93,8 +100,7 @@ function matches(question: PathQuery): Datum {
   );
 }
 
-const ARGUMENTS = [JSONB, JSONPATH, JSONB, BOOL];
-const COUNTS = [2, 3, 4];
+const PARAMETERS = [JSONB, JSONPATH, optional(JSONB), optional(BOOL)] as const;
 
 const FORMS = [
   { suffix: '', usesZone: false, volatility: 'immutable' },
@@ -103,47 +109,45 @@ const FORMS = [
 
 export const PATH_FUNCTIONS: readonly FunctionEntry[] = FORMS.flatMap(
   ({ suffix, usesZone, volatility }) => {
-    const define = (
+    const define = <T extends Value>(
       name: string,
-      result: SqlType,
-      ask: (question: PathQuery) => Datum,
-    ): readonly FunctionEntry[] =>
-      COUNTS.map((count) =>
-        entry(
-          `jsonb_path_${name}${suffix}`,
-          ARGUMENTS.slice(0, count),
-          result,
-          (args, ctx) => ask(pathQueryOf(args, usesZone, ctx)),
-          { volatility },
-        ),
+      result: SqlType<T>,
+      ask: (question: PathQuery) => NoInfer<T> | null,
+    ): FunctionEntry =>
+      entry(
+        `jsonb_path_${name}${suffix}`,
+        PARAMETERS,
+        result,
+        (...all) => ask(pathQueryOf(usesZone, ...all)),
+        { volatility },
       );
     return [
-      ...define('exists', BOOL, exists),
-      ...define('match', BOOL, matches),
-      ...define('query_array', JSONB, (question) => {
+      define('exists', BOOL, exists),
+      define('match', BOOL, matches),
+      define('query_array', JSONB, (question) => {
         const values = valuesOf(question).map(copyOf);
         return JsonbWriter.make((out) => out.array(values));
       }),
-      ...define('query_first', JSONB, (question) => valuesOf(question)[0]?.datum ?? null),
+      define('query_first', JSONB, (question) => valuesOf(question)[0]?.datum ?? null),
     ];
   },
 );
 
-export const PATH_SETS: readonly SetEntry[] = FORMS.flatMap(({ suffix, usesZone, volatility }) =>
-  COUNTS.map((count) => ({
-    name: `jsonb_path_query${suffix}`,
-    argTypes: ARGUMENTS.slice(0, count),
-    resultType: JSONB,
-    volatility,
-    rows: (args, ctx) => valuesOf(pathQueryOf(args, usesZone, ctx)).map((value) => value.datum),
-  })),
+export const PATH_SETS: readonly SetEntry[] = FORMS.map(({ suffix, usesZone, volatility }) =>
+  setEntry(
+    `jsonb_path_query${suffix}`,
+    PARAMETERS,
+    JSONB,
+    (...all) => valuesOf(pathQueryOf(usesZone, ...all)).map((value) => value.datum),
+    { volatility },
+  ),
 );
 
 /** Builds the operator `@?` or `@@`, which always suppresses path errors. */
 const silently =
-  (ask: (question: PathQuery) => Datum): BinaryImpl =>
-  (target, path, ctx) =>
-    ask(pathQueryOf([target, path, null, true], false, ctx));
+  (ask: (question: PathQuery) => boolean | null) =>
+  (target: Uint8Array, path: string, ctx: EvalContext): boolean | null =>
+    ask(pathQueryOf(false, target, path, null, true, ctx));
 
 export const PATH_EXISTS = silently(exists);
 export const PATH_MATCHES = silently(matches);

@@ -1,7 +1,6 @@
 /** Mathematical functions on integers, `numeric` and `double precision`, with PostgreSQL's overloads and errors. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { compareDecimals } from '../../types/numeric/decimal.ts';
-import type { Datum } from '../../types/datum.ts';
 import {
   DECIMAL_NAN,
   DECIMAL_ONE,
@@ -42,18 +41,17 @@ import {
 } from './arithmetic.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import type { ScalarImpl } from '../function-types.ts';
 import { TRIGONOMETRIC_FUNCTIONS } from './trigonometric-functions.ts';
 import { WIDTH_BUCKET } from './width-bucket.ts';
 
 const DECIMAL_TEN = decimalOfInteger(10);
 
 function float(name: string, compute: (value: number) => number): FunctionEntry {
-  return entry(name, [FLOAT8], FLOAT8, (args) => compute(args[0] as number));
+  return entry(name, [FLOAT8], FLOAT8, (value) => compute(value));
 }
 
 function decimal(name: string, compute: (value: Decimal) => Decimal): FunctionEntry {
-  return entry(name, [NUMERIC], NUMERIC, (args) => compute(args[0] as Decimal));
+  return entry(name, [NUMERIC], NUMERIC, (value) => compute(value));
 }
 
 function exponential(value: number): number {
@@ -85,57 +83,37 @@ function lcmOf(a: bigint, b: bigint): bigint {
  * Extends an integer operation such as `gcd` to `numeric`. Both operands are brought to the same scale, and `compute`
  * runs on their unscaled values.
  */
-function onUnscaled(compute: (a: bigint, b: bigint) => bigint): ScalarImpl {
-  return (args) => {
-    const [a, b] = args as readonly [Decimal, Decimal];
+function onUnscaled(compute: (a: bigint, b: bigint) => bigint) {
+  return (a: Decimal, b: Decimal): Decimal => {
     if (a.kind !== 'finite' || b.kind !== 'finite') return DECIMAL_NAN;
     const scale = Math.max(a.scale, b.scale);
     return makeDecimal(compute(rescale(a, scale).unscaled, rescale(b, scale).unscaled), scale);
   };
 }
 
-/** Declares a function's overloads for `int2`, `int4` and `int8`. */
+/** Declares a function of two integers for `int4` and `int8`. */
 function integers(
   name: string,
-  small: (...values: number[]) => number,
-  large: (...values: bigint[]) => bigint,
-  arity: 1 | 2,
+  small: (a: number, b: number) => number,
+  large: (a: bigint, b: bigint) => bigint,
 ): FunctionEntry[] {
-  const args = <T>(type: T): T[] => (arity === 1 ? [type] : [type, type]);
-  const smallImpl =
-    (check: (value: number) => number): ScalarImpl =>
-    (values) =>
-      check(small(...(values as number[])) + 0);
   return [
-    entry(name, args(INT2), INT2, smallImpl(checkInt2)),
-    entry(name, args(INT4), INT4, smallImpl(checkInt4)),
-    entry(name, args(INT8), INT8, (values) => checkInt8(large(...(values as bigint[])))),
+    entry(name, [INT4, INT4], INT4, (a, b) => checkInt4(small(a, b) + 0)),
+    entry(name, [INT8, INT8], INT8, (a, b) => checkInt8(large(a, b))),
   ];
 }
 
 const INTEGER_FUNCTIONS: readonly FunctionEntry[] = [
-  ...integers('abs', Math.abs, (a = 0n) => (a < 0n ? -a : a), 1),
-  ...integers(
-    'mod',
-    (a = 0, b = 0) => moduloInt(a, b),
-    (a = 0n, b = 0n) => moduloBigint(a, b),
-    2,
-  ),
-  ...integers(
-    'gcd',
-    (a = 0, b = 0) => Number(gcdOf(BigInt(a), BigInt(b))),
-    (a = 0n, b = 0n) => gcdOf(a, b),
-    2,
-  ).slice(1),
-  ...integers(
-    'lcm',
-    (a = 0, b = 0) => Number(lcmOf(BigInt(a), BigInt(b))),
-    (a = 0n, b = 0n) => lcmOf(a, b),
-    2,
-  ).slice(1),
-  entry('factorial', [INT8], NUMERIC, (args) => factorialDecimal(args[0] as bigint)),
-  entry('to_hex', [INT4], TEXT, (args) => ((args[0] as number) >>> 0).toString(16)),
-  entry('to_hex', [INT8], TEXT, (args) => BigInt.asUintN(64, args[0] as bigint).toString(16)),
+  entry('abs', [INT2], INT2, (value) => checkInt2(Math.abs(value))),
+  entry('abs', [INT4], INT4, (value) => checkInt4(Math.abs(value))),
+  entry('abs', [INT8], INT8, (value) => checkInt8(value < 0n ? -value : value)),
+  entry('mod', [INT2, INT2], INT2, (a, b) => checkInt2(moduloInt(a, b) + 0)),
+  ...integers('mod', moduloInt, moduloBigint),
+  ...integers('gcd', (a, b) => Number(gcdOf(BigInt(a), BigInt(b))), gcdOf),
+  ...integers('lcm', (a, b) => Number(lcmOf(BigInt(a), BigInt(b))), lcmOf),
+  entry('factorial', [INT8], NUMERIC, (n) => factorialDecimal(n)),
+  entry('to_hex', [INT4], TEXT, (value) => (value >>> 0).toString(16)),
+  entry('to_hex', [INT8], TEXT, (value) => BigInt.asUintN(64, value).toString(16)),
 ];
 
 const NUMERIC_FUNCTIONS: readonly FunctionEntry[] = [
@@ -155,40 +133,28 @@ const NUMERIC_FUNCTIONS: readonly FunctionEntry[] = [
     const sign = signOf(value);
     return Number.isNaN(sign) ? value : decimalOfInteger(sign);
   }),
-  entry('round', [NUMERIC, INT4], NUMERIC, (args) =>
-    roundDecimal(args[0] as Decimal, args[1] as number),
-  ),
-  entry('trunc', [NUMERIC, INT4], NUMERIC, (args) =>
-    truncateDecimal(args[0] as Decimal, args[1] as number),
-  ),
-  entry('mod', [NUMERIC, NUMERIC], NUMERIC, (args) =>
-    moduloDecimals(args[0] as Decimal, args[1] as Decimal),
-  ),
-  entry('div', [NUMERIC, NUMERIC], NUMERIC, (args) =>
-    divideTruncated(args[0] as Decimal, args[1] as Decimal),
-  ),
-  entry('log', [NUMERIC, NUMERIC], NUMERIC, (args) =>
-    logDecimal(args[0] as Decimal, args[1] as Decimal),
-  ),
+  entry('round', [NUMERIC, INT4], NUMERIC, (value, digits) => roundDecimal(value, digits)),
+  entry('trunc', [NUMERIC, INT4], NUMERIC, (value, digits) => truncateDecimal(value, digits)),
+  entry('mod', [NUMERIC, NUMERIC], NUMERIC, (a, b) => moduloDecimals(a, b)),
+  entry('div', [NUMERIC, NUMERIC], NUMERIC, (a, b) => divideTruncated(a, b)),
+  entry('log', [NUMERIC, NUMERIC], NUMERIC, (base, value) => logDecimal(base, value)),
   ...['power', 'pow'].map((name) =>
-    entry(name, [NUMERIC, NUMERIC], NUMERIC, (args) =>
-      powerDecimals(args[0] as Decimal, args[1] as Decimal),
-    ),
+    entry(name, [NUMERIC, NUMERIC], NUMERIC, (base, exponent) => powerDecimals(base, exponent)),
   ),
   entry('gcd', [NUMERIC, NUMERIC], NUMERIC, onUnscaled(gcdOf)),
   entry('lcm', [NUMERIC, NUMERIC], NUMERIC, onUnscaled(lcmOf)),
-  entry('scale', [NUMERIC], INT4, (args) => scaleOf(args[0] as Decimal, (value) => value.scale)),
-  entry('min_scale', [NUMERIC], INT4, (args) =>
-    scaleOf(args[0] as Decimal, (value) => stripZeros(value).scale),
+  entry('scale', [NUMERIC], INT4, (other) => scaleOf(other, (value) => value.scale)),
+  entry('min_scale', [NUMERIC], INT4, (other) =>
+    scaleOf(other, (value) => stripZeros(value).scale),
   ),
 ];
 
-function scaleOf(value: Decimal, read: (value: Decimal) => number): Datum {
+function scaleOf(value: Decimal, read: (value: Decimal) => number): number | null {
   return value.kind === 'finite' ? read(value) : null;
 }
 
 const FLOAT_FUNCTIONS: readonly FunctionEntry[] = [
-  entry('abs', [FLOAT4], FLOAT4, (args) => Math.abs(args[0] as number)),
+  entry('abs', [FLOAT4], FLOAT4, (value) => Math.abs(value)),
   float('abs', Math.abs),
   float('ceil', Math.ceil),
   float('ceiling', Math.ceil),
@@ -203,12 +169,10 @@ const FLOAT_FUNCTIONS: readonly FunctionEntry[] = [
   float('log', logarithm(Math.log10)),
   float('log10', logarithm(Math.log10)),
   ...['power', 'pow'].map((name) =>
-    entry(name, [FLOAT8, FLOAT8], FLOAT8, (args) =>
-      powerFloats(args[0] as number, args[1] as number),
-    ),
+    entry(name, [FLOAT8, FLOAT8], FLOAT8, (a, b) => powerFloats(a, b)),
   ),
   entry('pi', [], FLOAT8, () => Math.PI),
-  entry('random', [], FLOAT8, (_args, ctx) => ctx.random(), { volatility: 'volatile' }),
+  entry('random', [], FLOAT8, (ctx) => ctx.random(), { volatility: 'volatile' }),
 ];
 
 export const MATH_FUNCTIONS: readonly FunctionEntry[] = [
@@ -222,7 +186,7 @@ export const MATH_FUNCTIONS: readonly FunctionEntry[] = [
 /**
  * Implements `generate_series` for `numeric`: yields `start`, `start + step`, and so on until the value passes `stop`.
  */
-export function* decimalSeries(start: Decimal, stop: Decimal, step: Decimal): Iterable<Datum> {
+export function* decimalSeries(start: Decimal, stop: Decimal, step: Decimal): Iterable<Decimal> {
   for (const [value, what] of [
     [start, 'start'],
     [stop, 'stop'],

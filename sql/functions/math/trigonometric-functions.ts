@@ -102,11 +102,11 @@ function arcCosineInDegrees(value: number): number {
 }
 
 function float(name: string, compute: Compute): FunctionEntry {
-  return entry(name, [FLOAT8], FLOAT8, ([value]) => compute(value as number));
+  return entry(name, [FLOAT8], FLOAT8, (value) => compute(value));
 }
 
 function ofTwo(name: string, compute: (y: number, x: number) => number): FunctionEntry {
-  return entry(name, [FLOAT8, FLOAT8], FLOAT8, ([y, x]) => compute(y as number, x as number));
+  return entry(name, [FLOAT8, FLOAT8], FLOAT8, (y, x) => compute(y, x));
 }
 
 export const TRIGONOMETRIC_FUNCTIONS: readonly FunctionEntry[] = [

@@ -110,17 +110,14 @@ function countThresholds(
 }
 
 export const WIDTH_BUCKET: readonly FunctionEntry[] = [
-  typedEntry('width_bucket', ['anycompatible', 'anycompatiblearray'], INT4, ([type = NUMERIC]) => {
+  typedEntry('width_bucket', ['anycompatible', 'anycompatiblearray'], INT4, ([type]) => {
     const compare = comparatorFor(type);
-    return ([operand = null, thresholds]) =>
-      countThresholds(operand, thresholds as ArrayValue, compare);
+    return (operand, thresholds) => countThresholds(operand, thresholds, compare);
   }),
-  entry('width_bucket', [NUMERIC, NUMERIC, NUMERIC, INT4], INT4, (args) => {
-    const [operand, low, high, count] = args as readonly [Decimal, Decimal, Decimal, number];
-    return bucketOfDecimal({ operand, low, high, count });
-  }),
-  entry('width_bucket', [FLOAT8, FLOAT8, FLOAT8, INT4], INT4, (args) => {
-    const [operand, low, high, count] = args as readonly [number, number, number, number];
-    return bucketOfFloat({ operand, low, high, count });
-  }),
+  entry('width_bucket', [NUMERIC, NUMERIC, NUMERIC, INT4], INT4, (operand, low, high, count) =>
+    bucketOfDecimal({ operand, low, high, count }),
+  ),
+  entry('width_bucket', [FLOAT8, FLOAT8, FLOAT8, INT4], INT4, (operand, low, high, count) =>
+    bucketOfFloat({ operand, low, high, count }),
+  ),
 ];

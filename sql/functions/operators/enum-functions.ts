@@ -3,24 +3,18 @@
  * the enum order.
  */
 import { listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
-import { BOOL, TEXT, enumerationOf } from '../../types/sql-type.ts';
+import type { ArrayValue } from '../../types/datum.ts';
+import { BOOL, enumerationOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import type { BinaryImpl } from '../function-types.ts';
+import type { InfixOperator } from './operator-entry.ts';
+import { infix } from './operator-entry.ts';
 
 type Test = (a: string, b: string) => boolean;
 
-function comparison(
-  symbol: string,
-  isTrue: Test,
-): {
-  readonly symbol: string;
-  readonly types: readonly ['anyenum', 'anyenum', SqlType];
-  readonly implFor: () => BinaryImpl;
-} {
-  return { symbol, types: ['anyenum', 'anyenum', BOOL], implFor: () => isTrue as BinaryImpl };
+function comparison(symbol: string, isTrue: Test): InfixOperator {
+  return infix(symbol, ['anyenum', 'anyenum', BOOL], isTrue);
 }
 
 export const ENUM_OPERATORS = [
@@ -35,13 +29,13 @@ export const ENUM_OPERATORS = [
 /** These functions are not strict, because they need only the type of their argument, which is usually NULL. */
 const OF_TYPE = { isStrict: false, volatility: 'stable' } as const;
 
-function ranksOf(type: SqlType | undefined): readonly string[] {
-  return enumerationOf(type ?? TEXT).labels.map(({ rank }) => rank);
+function ranksOf(type: SqlType): readonly string[] {
+  return enumerationOf(type).labels.map(({ rank }) => rank);
 }
 
-function range(ranks: readonly string[], from: Datum, to: Datum): Datum {
+function range(ranks: readonly string[], from: string | null, to: string | null): ArrayValue {
   const isWithin = (rank: string): boolean =>
-    (from === null || rank >= (from as string)) && (to === null || rank <= (to as string));
+    (from === null || rank >= from) && (to === null || rank <= to);
   return listArray(ranks.filter(isWithin));
 }
 
@@ -82,7 +76,7 @@ export const ENUM_FUNCTIONS: readonly FunctionEntry[] = [
     'anyarray',
     ([type]) => {
       const ranks = ranksOf(type);
-      return ([from = null, to = null]) => range(ranks, from, to);
+      return (from, to) => range(ranks, from, to);
     },
     OF_TYPE,
   ),

@@ -11,15 +11,13 @@ import { resolveBinary } from './operators.ts';
 
 function ofOperator(name: string, symbol: string, type: SqlType): FunctionEntry {
   const { impl } = resolveBinary(symbol, type, type);
-  return entry(name, [type, type], type, ([a = null, b = null], ctx) => impl(a, b, ctx));
+  return entry(name, [type, type], type, impl);
 }
 
 function ofNumbers(type: SqlType, prefix: string, plus = 'pl', minus = 'mi'): FunctionEntry[] {
   const compare = comparatorFor(type);
   const extreme = (name: string, sign: number): FunctionEntry =>
-    entry(prefix + name, [type, type], type, ([a = null, b = null]) =>
-      sign * compare(a, b) > 0 ? a : b,
-    );
+    entry(prefix + name, [type, type], type, (a, b) => (sign * compare(a, b) > 0 ? a : b));
   return [
     ofOperator(prefix + plus, '+', type),
     ofOperator(prefix + minus, '-', type),

@@ -12,10 +12,10 @@ import type { BinaryOperator, UnaryOperator } from '../function-types.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
 import { BINARY, UNARY } from './operator-table.ts';
 import { compareRows } from './row-operators.ts';
-import type { BinaryEntry } from './operator-table.ts';
 import { chooseOverload } from '../resolve-overload.ts';
 import { isUnsupportedGeometryOperator } from '../groups/geometry.ts';
 import { isSameShape } from '../../types/records/mixed-records.ts';
+import type { InfixOperator } from './operator-entry.ts';
 
 const MAX_CACHED = 4096;
 const binaryCache = new Map<string, BinaryOperator>();
@@ -153,13 +153,13 @@ function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperat
  * type.
  */
 function exactEntry(
-  entries: readonly BinaryEntry[],
+  entries: readonly InfixOperator[],
   left: SqlType,
   right: SqlType,
-): (BinaryEntry & { readonly argTypes: readonly [SqlType, SqlType] }) | undefined {
+): (InfixOperator & { readonly argTypes: readonly [SqlType, SqlType] }) | undefined {
   const l = left.name === 'unknown' ? right : left;
   const r = right.name === 'unknown' ? left : right;
-  return entries.find((entry): entry is BinaryEntry & { argTypes: [SqlType, SqlType] } => {
+  return entries.find((entry): entry is InfixOperator & { argTypes: [SqlType, SqlType] } => {
     const [first, second] = entry.argTypes;
     if (typeof first === 'string' || typeof second === 'string') return false;
     return first.oid === l.oid && second.oid === r.oid;
@@ -167,7 +167,7 @@ function exactEntry(
 }
 
 function operatorOf(
-  entry: BinaryEntry,
+  entry: InfixOperator,
   argTypes: readonly SqlType[],
   given: readonly [SqlType, SqlType],
 ): BinaryOperator {
@@ -191,7 +191,7 @@ function operatorOf(
  * Returns true for `||` between a text and a value whose text form does not depend on settings. Such a concatenation is
  * immutable.
  */
-function isTextCatenation({ symbol, argTypes }: BinaryEntry, ...types: SqlType[]): boolean {
+function isTextCatenation({ symbol, argTypes }: InfixOperator, ...types: SqlType[]): boolean {
   const other = symbol === '||' ? types[argTypes.indexOf('anynonarray')] : undefined;
   return other !== undefined && findCast(other, TEXT, 'assignment')?.isImmutable === true;
 }

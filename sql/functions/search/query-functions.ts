@@ -5,7 +5,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import { TSQUERY, TSVECTOR } from '../../types/modules/text-search.ts';
 import type { Query } from '../../types/search/tsquery.ts';
 import { parseQuery } from '../../types/search/tsquery-parser.ts';
@@ -29,7 +29,7 @@ function requireColumns(
  * Implements `ts_stat`, which counts the documents and occurrences of each lexeme. If `letters` names any weights, only
  * occurrences with those weights count.
  */
-export function* wordCounts(source: string, letters = ''): QueryingWork<Datum[]> {
+export function* wordCounts(source: string, letters = ''): QueryingWork<ArrayValue[]> {
   const result = yield source;
   requireColumns(result, [TSVECTOR], 'ts_stat query must return one tsvector column');
   const weights = WEIGHT_LETTERS.split('').filter((letter) =>

@@ -4,7 +4,7 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import type { Operand, Query } from '../../types/search/tsquery.ts';
 import { operandsIn } from '../../types/search/tsquery.ts';
 import {
@@ -23,9 +23,9 @@ const real = Math.fround;
 type Weights = readonly number[];
 const DEFAULT_WEIGHTS: Weights = [0.1, 0.2, 0.4, 1].map(real);
 
-export function weightsOf(array: Datum | undefined): Weights {
+export function weightsOf(array: ArrayValue<number | null> | undefined): Weights {
   if (array === undefined) return DEFAULT_WEIGHTS;
-  const { lengths, elements } = array as ArrayValue;
+  const { lengths, elements } = array;
   if (lengths.length !== 1) throw new SqlError('2202E', 'array of weight must be one-dimensional');
   if (elements.length < 4) throw new SqlError('2202E', 'array of weight is too short');
   if (elements.includes(null))
@@ -38,7 +38,7 @@ export function weightsOf(array: Datum | undefined): Weights {
 }
 
 export interface Ranked {
-  readonly vector: Datum;
+  readonly vector: Uint8Array;
   readonly query: Query;
   readonly weights: Weights;
   /** Bit mask that selects what the rank is divided by (see `BY`). */
@@ -78,7 +78,7 @@ type Occurrences = readonly (readonly (readonly number[])[])[];
 
 export function rankByFrequency(ranked: Ranked): number {
   const { vector, query, weights, normalization } = ranked;
-  if ((vector as Uint8Array).length === 0) return 0;
+  if (vector.length === 0) return 0;
   const words = new Map(operandsIn(query).map((operand) => [operand.word, operand]));
   const found = [...words.values()]
     .sort((a, b) => Buffer.compare(a.bytes, b.bytes))
@@ -151,7 +151,7 @@ interface Hit {
   readonly operands: Operand[];
 }
 
-function hitsOf(vector: Datum, query: Query, steps: SearchSteps): Hit[] {
+function hitsOf(vector: Uint8Array, query: Query, steps: SearchSteps): Hit[] {
   const hits = new Map<number, Hit>();
   for (const operand of operandsIn(query)) {
     for (const { at, places } of findLexemes(vector, operand.bytes, operand.isPrefix)) {

@@ -3,24 +3,41 @@
  * bigint or by two integers. Its internal name is one byte for which of the two forms it has (`objsubid` in
  * `pg_locks`), followed by eight bytes for the numbers.
  */
-import type { Datum } from '../../types/datum.ts';
+import type { Value } from '../../types/datum.ts';
 import { BOOL, INT4, INT8, VOID } from '../../types/sql-type.ts';
-import type { AdvisoryLock } from '../eval-context.ts';
+import type { AdvisoryLock, EvalContext } from '../eval-context.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 
 const VOLATILE = { volatility: 'volatile' } as const;
-const NAMES = [[INT8], [INT4, INT4]] as const;
+/** Declares the overloads that identify a lock by one `int8` and by two `int4`. */
+function byLockName<T extends Value>(
+  name: string,
+  result: SqlType<T>,
+  run: (lock: string, ctx: EvalContext) => T,
+): FunctionEntry[] {
+  return [
+    entry(name, [INT8], result, (key, ctx) => run(nameOf(key), ctx), VOLATILE),
+    entry(
+      name,
+      [INT4, INT4],
+      result,
+      (first, second, ctx) => run(nameOf(first, second), ctx),
+      VOLATILE,
+    ),
+  ];
+}
 
-function nameOf([first, second]: readonly Datum[]): string {
+function nameOf(first: bigint | number, second = 0): string {
   const bytes = Buffer.alloc(9);
   if (typeof first === 'bigint') {
     bytes[0] = 1;
     bytes.writeBigInt64BE(first, 1);
   } else {
     bytes[0] = 2;
-    bytes.writeInt32BE(Number(first), 1);
-    bytes.writeInt32BE(Number(second), 5);
+    bytes.writeInt32BE(first, 1);
+    bytes.writeInt32BE(second, 5);
   }
   return bytes.toString('latin1');
 }
@@ -28,18 +45,12 @@ function nameOf([first, second]: readonly Datum[]): string {
 function lockEntries(lock: AdvisoryLock): FunctionEntry[] {
   const { isTry, isOfTransaction, isShared } = lock;
   const what = `pg_${isTry ? 'try_' : ''}advisory_${isOfTransaction ? 'xact_' : ''}lock`;
-  return NAMES.map((types) =>
-    entry(
-      isShared ? `${what}_shared` : what,
-      types,
-      isTry ? BOOL : VOID,
-      (args, ctx) => {
-        const isLocked = ctx.advisory.lock(nameOf(args), lock);
-        return isTry ? isLocked : '';
-      },
-      VOLATILE,
-    ),
-  );
+  const name = isShared ? `${what}_shared` : what;
+  if (isTry) return byLockName(name, BOOL, (key, ctx) => ctx.advisory.lock(key, lock));
+  return byLockName(name, VOID, (key, ctx) => {
+    ctx.advisory.lock(key, lock);
+    return '';
+  });
 }
 
 const EITHER = [false, true] as const;
@@ -51,14 +62,8 @@ const LOCKS = EITHER.flatMap((isTry) =>
 );
 
 const UNLOCKS = EITHER.flatMap((isShared) =>
-  NAMES.map((types) =>
-    entry(
-      isShared ? 'pg_advisory_unlock_shared' : 'pg_advisory_unlock',
-      types,
-      BOOL,
-      (args, ctx) => ctx.advisory.unlock(nameOf(args), isShared),
-      VOLATILE,
-    ),
+  byLockName(isShared ? 'pg_advisory_unlock_shared' : 'pg_advisory_unlock', BOOL, (key, ctx) =>
+    ctx.advisory.unlock(key, isShared),
   ),
 );
 
@@ -69,7 +74,7 @@ export const ADVISORY_FUNCTIONS: readonly FunctionEntry[] = [
     'pg_advisory_unlock_all',
     [],
     VOID,
-    (_args, ctx) => {
+    (ctx) => {
       ctx.advisory.unlockAll();
       return '';
     },

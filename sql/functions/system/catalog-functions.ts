@@ -4,7 +4,7 @@
  * PostgreSQL returns for an unknown OID.
  */
 import { listArray } from '../../types/arrays/array.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { deparseExpression } from '../../parser/print/print-pretty.ts';
 import {
@@ -30,7 +30,7 @@ import {
   recordOf,
 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { CatalogLookups, ObjectIdentity } from '../eval-context.ts';
+import type { ObjectIdentity, PrivilegeHooks } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -39,39 +39,32 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { simpleNameOfText } from '../../parser/names/relation-names.ts';
-import type { FormatContext } from '../../types/format-context.ts';
 import { PARTITION_FUNCTIONS } from './partition-functions.ts';
 import { ROUTINE_FUNCTIONS } from './routine-functions.ts';
 import type { FunctionCall } from '../../parser/ast/ast.ts';
+import type { Implementation, ParameterList, ResultOf } from '../signature.ts';
+import { optional } from '../signature.ts';
 
-type Answer = (names: CatalogLookups, args: readonly Datum[], format: FormatContext) => Datum;
-
-function catalogFunction(
+function catalogFunction<const A extends ParameterList, R extends SqlType>(
   name: string,
-  argTypes: readonly SqlType[],
-  resultType: SqlType,
-  answer: Answer,
+  parameters: A,
+  resultType: R,
+  impl: Implementation<A, ResultOf<R>>,
 ): FunctionEntry {
-  return entry(name, argTypes, resultType, (args, ctx) => answer(ctx.objectNames, args, ctx), {
-    volatility: 'stable',
-    asksForNames: true,
-  });
+  return entry(name, parameters, resultType, impl, { volatility: 'stable', asksForNames: true });
 }
 
-function constantFunction(
+function constantFunction<R extends SqlType>(
   name: string,
-  argTypes: readonly SqlType[],
-  resultType: SqlType,
-  value: Datum,
+  parameters: ParameterList,
+  resultType: R,
+  value: ResultOf<R>,
 ): FunctionEntry {
-  return entry(name, argTypes, resultType, () => value, { volatility: 'stable' });
+  return entry(name, parameters, resultType, () => value, { volatility: 'stable' });
 }
-
-const oid = (value: Datum | undefined): number => value as number;
-const text = (value: Datum | undefined): string => value as string;
 
 /** The properties of each index access method, keyed by the OIDs of btree, hash, gist, gin, brin and spgist. */
-const ACCESS_METHOD_PROPERTIES: ReadonlyMap<Datum, readonly string[]> = new Map([
+const ACCESS_METHOD_PROPERTIES: ReadonlyMap<number, readonly string[]> = new Map([
   [403, ['can_order', 'can_unique', 'can_multi_col', 'can_exclude', 'can_include']],
   [405, ['can_exclude']],
   [783, ['can_multi_col', 'can_exclude', 'can_include']],
@@ -92,72 +85,92 @@ function deparseList(sql: string, isPretty: boolean): string {
 }
 
 const DEFINITIONS: readonly FunctionEntry[] = [
-  ...[
-    [PG_NODE_TREE, OID],
-    [PG_NODE_TREE, OID, BOOL],
-  ].map((argTypes) =>
-    catalogFunction('pg_get_expr', argTypes, TEXT, (names, [sql, table, isPretty], format) =>
-      /^(FOR VALUES |DEFAULT$)/.test(text(sql))
-        ? names.partitions.bound(oid(table), format)
-        : names.unqualifiedSql(deparseList(text(sql), isPretty === true)),
-    ),
+  catalogFunction(
+    'pg_get_expr',
+    [PG_NODE_TREE, OID, optional(BOOL)],
+    TEXT,
+    (sql, table, isPretty, ctx) =>
+      /^(FOR VALUES |DEFAULT$)/.test(sql)
+        ? ctx.objectNames.partitions.bound(table, ctx)
+        : ctx.objectNames.unqualifiedSql(deparseList(sql, isPretty === true)),
   ),
-  catalogFunction('pg_get_indexdef', [OID], TEXT, (names, [index]) =>
-    names.indexDefinition(oid(index), 0, false),
+  catalogFunction('pg_get_indexdef', [OID], TEXT, (index, { objectNames }) =>
+    objectNames.indexDefinition(index, 0, false),
   ),
-  catalogFunction('pg_get_indexdef', [OID, INT4, BOOL], TEXT, (names, [index, column, isPretty]) =>
-    names.indexDefinition(oid(index), column as number, isPretty === true),
+  catalogFunction(
+    'pg_get_indexdef',
+    [OID, INT4, BOOL],
+    TEXT,
+    (index, column, isPretty, { objectNames }) =>
+      objectNames.indexDefinition(index, column, isPretty),
   ),
-  catalogFunction('pg_get_constraintdef', [OID], TEXT, (names, [constraint]) =>
-    names.constraintDefinition(oid(constraint), false),
+
+  catalogFunction(
+    'pg_get_constraintdef',
+    [OID, optional(BOOL)],
+    TEXT,
+    (constraint, isPretty, { objectNames }) =>
+      objectNames.constraintDefinition(constraint, isPretty === true),
   ),
-  catalogFunction('pg_get_constraintdef', [OID, BOOL], TEXT, (names, [constraint, isPretty]) =>
-    names.constraintDefinition(oid(constraint), isPretty === true),
+  catalogFunction(
+    'pg_get_viewdef',
+    [OID, optional(BOOL)],
+    TEXT,
+    (view, _isPretty, { objectNames }) => objectNames.viewDefinition(view),
   ),
-  ...[[OID], [OID, BOOL], [OID, INT4], [TEXT], [TEXT, BOOL]].map((argTypes) =>
-    catalogFunction('pg_get_viewdef', argTypes, TEXT, (names, [view]) =>
-      names.viewDefinition(typeof view === 'string' ? names.oidOf(REGCLASS.oid, view) : oid(view)),
-    ),
+  catalogFunction('pg_get_viewdef', [OID, INT4], TEXT, (view, _width, { objectNames }) =>
+    objectNames.viewDefinition(view),
   ),
-  catalogFunction('pg_get_userbyid', [OID], NAME, (names, [role]) => {
-    const name = names.nameOf(REGROLE.oid, oid(role));
+  catalogFunction(
+    'pg_get_viewdef',
+    [TEXT, optional(BOOL)],
+    TEXT,
+    (view, _isPretty, { objectNames }) =>
+      objectNames.viewDefinition(objectNames.oidOf(REGCLASS.oid, view)),
+  ),
+  catalogFunction('pg_get_userbyid', [OID], NAME, (role, { objectNames }) => {
+    const name = objectNames.nameOf(REGROLE.oid, role);
     return /^\d+$/.test(name) ? `unknown (OID=${name})` : simpleNameOfText(name);
   }),
   constantFunction('pg_get_ruledef', [OID], TEXT, null),
   constantFunction('pg_get_ruledef', [OID, BOOL], TEXT, null),
-  catalogFunction('pg_get_statisticsobjdef', [OID], TEXT, (names, [id]) =>
-    names.statisticsDefinition(oid(id), true),
+  catalogFunction('pg_get_statisticsobjdef', [OID], TEXT, (id, { objectNames }) =>
+    objectNames.statisticsDefinition(id, true),
   ),
-  catalogFunction('pg_get_statisticsobjdef_columns', [OID], TEXT, (names, [id]) =>
-    names.statisticsDefinition(oid(id), false),
+  catalogFunction('pg_get_statisticsobjdef_columns', [OID], TEXT, (id, { objectNames }) =>
+    objectNames.statisticsDefinition(id, false),
   ),
   constantFunction('pg_get_replica_identity_index', [REGCLASS], REGCLASS, null),
 ];
 
 const TEXTS = must(arrayOf(TEXT));
 
-function identityFunction(
+function identityFunction<R extends SqlType>(
   name: string,
-  resultType: SqlType,
-  answer: (found: ObjectIdentity) => Datum,
+  resultType: R,
+  answer: (found: ObjectIdentity) => ResultOf<R>,
 ): FunctionEntry {
-  return catalogFunction(name, [OID, OID, INT4], resultType, (names, [catalog, object, column]) => {
-    const found = names.identify({
-      catalog: oid(catalog),
-      object: oid(object),
-      column: column as number,
-    });
-    return found === undefined ? null : answer(found);
-  });
+  return catalogFunction(
+    name,
+    [OID, OID, INT4],
+    resultType,
+    (catalog, object, column, { objectNames }) => {
+      const found = objectNames.identify({
+        catalog,
+        object,
+        column,
+      });
+      return found === undefined ? null : answer(found);
+    },
+  );
 }
 
-function rowType(columns: string): SqlType {
+function rowType(columns: string): SqlType<ArrayValue> {
   return recordOf(columns.split(' ').map(columnOfText));
 }
 
-function texts(list: Datum | undefined): readonly string[] {
-  const { elements } = list as ArrayValue;
-  if (!elements.includes(null)) return elements as readonly string[];
+function texts({ elements }: ArrayValue<string | null>): readonly string[] {
+  if (elements.every((element) => element !== null)) return elements;
   throw new SqlError(
     SQLSTATE.INVALID_PARAMETER_VALUE,
     'name or argument lists may not contain nulls',
@@ -185,8 +198,8 @@ const IDENTITIES: readonly FunctionEntry[] = [
     'pg_get_object_address',
     [TEXT, TEXTS, TEXTS],
     rowType('classid:oid objid:oid objsubid:int4'),
-    (answers, [kind, names, args]) => {
-      const { catalog, object, column } = answers.addressOf(text(kind), texts(names), texts(args));
+    (kind, names, args, { objectNames }) => {
+      const { catalog, object, column } = objectNames.addressOf(kind, texts(names), texts(args));
       return listArray([catalog, object, column]);
     },
   ),
@@ -195,51 +208,51 @@ const IDENTITIES: readonly FunctionEntry[] = [
 const SHARED_CATALOGS = new Set(['pg_database', 'pg_authid', 'pg_tablespace']);
 
 const COMMENTS: readonly FunctionEntry[] = [
-  catalogFunction('obj_description', [OID, NAME], TEXT, (names, [object, catalog]) =>
-    names.comment(text(catalog), oid(object), 0),
+  catalogFunction('obj_description', [OID, NAME], TEXT, (object, catalog, { objectNames }) =>
+    objectNames.comment(catalog, object, 0),
   ),
-  catalogFunction('obj_description', [OID], TEXT, (names, [object]) =>
-    names.comment(undefined, oid(object), 0),
+  catalogFunction('obj_description', [OID], TEXT, (object, { objectNames }) =>
+    objectNames.comment(undefined, object, 0),
   ),
-  catalogFunction('shobj_description', [OID, NAME], TEXT, (names, [object, catalog]) =>
-    SHARED_CATALOGS.has(text(catalog)) ? names.comment(text(catalog), oid(object), 0) : null,
+  catalogFunction('shobj_description', [OID, NAME], TEXT, (object, catalog, { objectNames }) =>
+    SHARED_CATALOGS.has(catalog) ? objectNames.comment(catalog, object, 0) : null,
   ),
-  catalogFunction('col_description', [OID, INT4], TEXT, (names, [table, column]) =>
-    names.comment('pg_class', oid(table), column as number),
+  catalogFunction('col_description', [OID, INT4], TEXT, (table, column, { objectNames }) =>
+    objectNames.comment('pg_class', table, column),
   ),
 ];
 
 /** The `pg_*_is_visible` functions. They return NULL for an unknown OID, and no conversions exist. */
 const VISIBILITY: readonly FunctionEntry[] = [
-  catalogFunction('pg_table_is_visible', [OID], BOOL, (names, [table]) =>
-    names.isVisible(oid(table)),
+  catalogFunction('pg_table_is_visible', [OID], BOOL, (table, { objectNames }) =>
+    objectNames.isVisible(table),
   ),
-  catalogFunction('pg_type_is_visible', [OID], BOOL, (names, [type]) =>
-    names.isTypeVisible(oid(type)),
+  catalogFunction('pg_type_is_visible', [OID], BOOL, (type, { objectNames }) =>
+    objectNames.isTypeVisible(type),
   ),
-  catalogFunction('pg_operator_is_visible', [OID], BOOL, (names, [id]) =>
-    names.isOperatorVisible(oid(id)),
+  catalogFunction('pg_operator_is_visible', [OID], BOOL, (id, { objectNames }) =>
+    objectNames.isOperatorVisible(id),
   ),
-  catalogFunction('pg_collation_is_visible', [OID], BOOL, (names, [id]) =>
-    names.isCollationVisible(oid(id)),
+  catalogFunction('pg_collation_is_visible', [OID], BOOL, (id, { objectNames }) =>
+    objectNames.isCollationVisible(id),
   ),
   ...['opclass', 'opfamily'].map((what) =>
-    catalogFunction(`pg_${what}_is_visible`, [OID], BOOL, (names, [id]) =>
-      names.isOperatorClassVisible(oid(id)),
+    catalogFunction(`pg_${what}_is_visible`, [OID], BOOL, (id, { objectNames }) =>
+      objectNames.isOperatorClassVisible(id),
     ),
   ),
   constantFunction('pg_conversion_is_visible', [OID], BOOL, null),
   ...['config', 'dict', 'parser', 'template'].map((what) =>
-    catalogFunction(`pg_ts_${what}_is_visible`, [OID], BOOL, (names, [object]) =>
-      names.search.isVisible(oid(object)),
+    catalogFunction(`pg_ts_${what}_is_visible`, [OID], BOOL, (object, { objectNames }) =>
+      objectNames.search.isVisible(object),
     ),
   ),
-  catalogFunction('pg_statistics_obj_is_visible', [OID], BOOL, (names, [id]) =>
-    names.isStatisticsVisible(oid(id)),
+  catalogFunction('pg_statistics_obj_is_visible', [OID], BOOL, (id, { objectNames }) =>
+    objectNames.isStatisticsVisible(id),
   ),
 ];
 
-const REG_TYPES: readonly (readonly [string, SqlType])[] = [
+const REG_TYPES: readonly (readonly [string, SqlType<number>])[] = [
   ['to_regclass', REGCLASS],
   ['to_regcollation', REGCOLLATION],
   ['to_regnamespace', REGNAMESPACE],
@@ -255,7 +268,7 @@ const LOOK_UPS = REG_TYPES.map(([name, type]) =>
     name,
     [TEXT],
     type,
-    (names, [value]) => names.find(type.oid, text(value)) ?? null,
+    (value, { objectNames }) => objectNames.find(type.oid, value) ?? null,
   ),
 );
 
@@ -278,98 +291,124 @@ const PRIVILEGES = [
 ];
 
 type ObjectName = string | number;
-const ROLE_TYPES = [[], [NAME], [OID]] as const;
 
-/**
- * Returns the optional leading role argument, or undefined for the current user. `others` is the number of remaining
- * arguments.
- */
-function roleOf(args: readonly Datum[], others: number): ObjectName | undefined {
-  return args.length > others ? (args[0] as ObjectName) : undefined;
-}
+/** The types by which a privilege function identifies a role. Without a role, it asks about the current user. */
+const ROLE_TYPES = [undefined, NAME, OID];
 
-function privilegeFunctions(what: string): FunctionEntry[] {
-  const lists = ROLE_TYPES.flatMap((role) => [
-    [...role, TEXT, TEXT],
-    [...role, OID, TEXT],
-  ]);
-  return lists.map((argTypes) =>
-    catalogFunction(`has_${what}_privilege`, argTypes, BOOL, ({ privileges }, args) => {
-      const [object, list] = args.slice(-2);
-      return privileges.has(what, roleOf(args, 2), object as ObjectName, text(list));
-    }),
+function privilegeFunctions(
+  name: string,
+  objectTypes: readonly SqlType<ObjectName>[],
+  has: (
+    privileges: PrivilegeHooks,
+    role: ObjectName | undefined,
+    object: ObjectName,
+    list: string,
+  ) => boolean | null,
+): FunctionEntry[] {
+  return ROLE_TYPES.flatMap((roleType) =>
+    objectTypes.map((type) =>
+      roleType === undefined
+        ? catalogFunction(name, [type, TEXT], BOOL, (object, list, { objectNames }) =>
+            has(objectNames.privileges, undefined, object, list),
+          )
+        : catalogFunction(
+            name,
+            [roleType, type, TEXT],
+            BOOL,
+            (role, object, list, { objectNames }) =>
+              has(objectNames.privileges, role, object, list),
+          ),
+    ),
   );
 }
 
 function columnPrivileges(): FunctionEntry[] {
-  const lists = ROLE_TYPES.flatMap((role) =>
-    [TEXT, OID].flatMap((table) => [
-      [...role, table, TEXT, TEXT],
-      [...role, table, INT2, TEXT],
-    ]),
+  const name = 'has_column_privilege';
+  const lists = [TEXT, OID].flatMap((table) =>
+    [TEXT, INT2].map((column) => [table, column, TEXT] as const),
   );
-  return lists.map((argTypes) =>
-    catalogFunction('has_column_privilege', argTypes, BOOL, ({ privileges }, args) => {
-      const [table, column] = args.slice(-3) as ObjectName[];
-      const list = text(args.at(-1));
-      return privileges.hasColumn(roleOf(args, 3), table ?? 0, column ?? 0, list);
-    }),
+  return ROLE_TYPES.flatMap((roleType) =>
+    lists.map((types) =>
+      roleType === undefined
+        ? catalogFunction(name, types, BOOL, (table, column, list, { objectNames }) =>
+            objectNames.privileges.hasColumn(undefined, table, column, list),
+          )
+        : catalogFunction(
+            name,
+            [roleType, ...types],
+            BOOL,
+            (role, table, column, list, { objectNames }) =>
+              objectNames.privileges.hasColumn(role, table, column, list),
+          ),
+    ),
   );
 }
 
 const ACL = arrayOf(ACLITEM) ?? ACLITEM;
 
 const ROLES: readonly FunctionEntry[] = [
-  ...PRIVILEGES.flatMap(privilegeFunctions),
-  ...columnPrivileges(),
-  ...ROLE_TYPES.flatMap((member) =>
-    [NAME, OID].map((role) =>
-      catalogFunction('pg_has_role', [...member, role, TEXT], BOOL, ({ privileges }, args) => {
-        const [wanted, list] = args.slice(-2);
-        return privileges.hasRole(roleOf(args, 2), wanted as ObjectName, text(list));
-      }),
+  ...PRIVILEGES.flatMap((what) =>
+    privilegeFunctions(`has_${what}_privilege`, [TEXT, OID], (privileges, role, object, list) =>
+      privileges.has(what, role, object, list),
     ),
   ),
+  ...columnPrivileges(),
+  ...privilegeFunctions('pg_has_role', [NAME, OID], (privileges, member, role, list) =>
+    privileges.hasRole(member, role, list),
+  ),
   ...[OID, TEXT].map((type) =>
-    catalogFunction('row_security_active', [type], BOOL, ({ privileges }, [table]) =>
-      privileges.isRowSecurityActive(table as ObjectName),
+    catalogFunction('row_security_active', [type], BOOL, (table, { objectNames }) =>
+      objectNames.privileges.isRowSecurityActive(table),
     ),
   ),
   catalogFunction(
     'makeaclitem',
     [OID, OID, TEXT, BOOL],
     ACLITEM,
-    ({ privileges }, [grantee, grantor, privilege, isGrantable]) =>
-      privileges.makeItem(oid(grantee), oid(grantor), text(privilege), isGrantable === true),
+    (grantee, grantor, privilege, isGrantable, { objectNames }) =>
+      objectNames.privileges.makeItem(grantee, grantor, privilege, isGrantable),
   ),
-  catalogFunction('acldefault', [CHAR, OID], ACL, ({ privileges }, [kind, owner]) =>
-    listArray(privileges.defaultAcl(String.fromCharCode(kind as number), oid(owner))),
+  catalogFunction('acldefault', [CHAR, OID], ACL, (kind, owner, { objectNames }) =>
+    listArray(objectNames.privileges.defaultAcl(String.fromCharCode(kind), owner)),
   ),
 ];
 
 // -- properties -------------------------------------------------------------------------------------------------------
 
 const PROPERTIES: readonly FunctionEntry[] = [
-  catalogFunction('pg_index_has_property', [REGCLASS, TEXT], BOOL, (names, [index, property]) => {
-    const isThere = names.indexDefinition(oid(index), 0, false) !== null;
-    return isThere ? INDEX_PROPERTIES.has(text(property).toLowerCase()) || null : null;
-  }),
-  entry('pg_indexam_has_property', [OID, TEXT], BOOL, ([method = null, property]) => {
-    const asked = text(property).toLowerCase();
+  catalogFunction(
+    'pg_index_has_property',
+    [REGCLASS, TEXT],
+    BOOL,
+    (index, property, { objectNames }) => {
+      const isThere = objectNames.indexDefinition(index, 0, false) !== null;
+      return isThere ? INDEX_PROPERTIES.has(property.toLowerCase()) || null : null;
+    },
+  ),
+  entry('pg_indexam_has_property', [OID, TEXT], BOOL, (method, property) => {
+    const asked = property.toLowerCase();
     const isKnown = [...ACCESS_METHOD_PROPERTIES.values()].flat().includes(asked);
     return isKnown ? (ACCESS_METHOD_PROPERTIES.get(method)?.includes(asked) ?? null) : null;
   }),
-  catalogFunction('pg_index_column_has_property', [REGCLASS, INT4, TEXT], BOOL, (names, args) =>
-    names.indexColumnHas(oid(args[0]), args[1] as number, text(args[2])),
+  catalogFunction(
+    'pg_index_column_has_property',
+    [REGCLASS, INT4, TEXT],
+    BOOL,
+    (index, column, property, { objectNames }) =>
+      objectNames.indexColumnHas(index, column, property),
   ),
   catalogFunction(
     'pg_relation_is_updatable',
     [REGCLASS, BOOL],
     INT4,
-    (names, [table, byTriggers]) => names.updatableEvents(oid(table), byTriggers === true),
+    (table, byTriggers, { objectNames }) => objectNames.updatableEvents(table, byTriggers),
   ),
-  catalogFunction('pg_column_is_updatable', [REGCLASS, INT2, BOOL], BOOL, (names, args) =>
-    names.isUpdatableColumn(oid(args[0]), args[1] as number, args[2] === true),
+  catalogFunction(
+    'pg_column_is_updatable',
+    [REGCLASS, INT2, BOOL],
+    BOOL,
+    (table, column, byTriggers, { objectNames }) =>
+      objectNames.isUpdatableColumn(table, column, byTriggers),
   ),
   constantFunction('pg_relation_is_publishable', [REGCLASS], BOOL, false),
   constantFunction('pg_relation_filenode', [REGCLASS], OID, null),
@@ -378,7 +417,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
     'pg_my_temp_schema',
     [],
     OID,
-    (names) => names.find(REGNAMESPACE.oid, 'pg_temp_1') ?? 0,
+    ({ objectNames }) => objectNames.find(REGNAMESPACE.oid, 'pg_temp_1') ?? 0,
   ),
   constantFunction('pg_is_other_temp_schema', [OID], BOOL, false),
 ];

@@ -1,13 +1,14 @@
 /** `pg_get_catalog_foreign_keys`: the foreign key relationships between the tables of `pg_catalog`. */
 import { listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { REGCLASS, recordOf } from '../../types/sql-type.ts';
 import REFERENCES from './data/catalog-references.json' with { type: 'json' };
 import type { EvalContext } from '../eval-context.ts';
-import type { SetEntry } from '../set-functions.ts';
+import type { SetEntry } from '../function-entry.ts';
+import { setEntry } from '../function-entry.ts';
 
-function* references({ objectNames }: EvalContext): Iterable<Datum> {
+function* references({ objectNames }: EvalContext): Iterable<ArrayValue> {
   const columnsOf = (text: string): Datum[] => {
     const [table = '', columns = ''] = text.split(/[.[?]/);
     return [
@@ -30,10 +31,10 @@ function* references({ objectNames }: EvalContext): Iterable<Datum> {
 const COLUMNS =
   'fktable:regclass fkcols:text[] pktable:regclass pkcols:text[] is_array:bool is_opt:bool';
 
-export const CATALOG_REFERENCES: SetEntry = {
-  name: 'pg_get_catalog_foreign_keys',
-  argTypes: [],
-  volatility: 'stable',
-  resultType: recordOf(COLUMNS.split(' ').map(columnOfText)),
-  rows: (_args, ctx) => [...references(ctx)],
-};
+export const CATALOG_REFERENCES: SetEntry = setEntry(
+  'pg_get_catalog_foreign_keys',
+  [],
+  recordOf(COLUMNS.split(' ').map(columnOfText)),
+  (ctx) => [...references(ctx)],
+  { volatility: 'stable' },
+);

@@ -1,13 +1,10 @@
 /** SQL functions that describe how tables and indexes are partitioned, such as `pg_partition_tree`. */
 import { listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
-import type { SqlType } from '../../types/sql-type.ts';
 import { BOOL, INT4, OID, REGCLASS, TEXT, recordOf } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
-import type { FunctionEntry } from '../function-entry.ts';
-import { entry } from '../function-entry.ts';
-import type { SetEntry } from '../set-functions.ts';
+import type { FunctionEntry, SetEntry } from '../function-entry.ts';
+import { entry, setEntry } from '../function-entry.ts';
 
 /** A node of a partition tree: a partitioned table or index, or a partition. */
 export interface PartitionNode {
@@ -35,7 +32,7 @@ function* ancestors(hooks: PartitionHooks, relation: number): Iterable<number> {
 }
 
 /** Yields the rows of `pg_partition_tree` in breadth-first order. */
-function* tree(hooks: PartitionHooks, root: number): Iterable<Datum> {
+function* tree(hooks: PartitionHooks, root: number): Iterable<ArrayValue> {
   // The map is also the work queue: the loop visits the entries that it adds.
   const levels = new Map([[root, 0]]);
   for (const [oid, level] of levels) {
@@ -46,51 +43,50 @@ function* tree(hooks: PartitionHooks, root: number): Iterable<Datum> {
   }
 }
 
-function partitionFunction(
-  name: string,
-  [argType, resultType]: readonly [SqlType, SqlType],
-  answer: (hooks: PartitionHooks, oid: number, ctx: EvalContext) => Datum,
-): FunctionEntry {
-  return entry(
-    name,
-    [argType],
-    resultType,
-    ([oid], ctx) => answer(ctx.objectNames.partitions, oid as number, ctx),
-    { volatility: 'stable', asksForNames: true },
-  );
-}
+const OF_CATALOG = { volatility: 'stable', asksForNames: true } as const;
 
 export const PARTITION_FUNCTIONS: readonly FunctionEntry[] = [
-  partitionFunction('pg_get_partkeydef', [OID, TEXT], (hooks, oid) => hooks.key(oid)),
-  partitionFunction('pg_get_partition_constraintdef', [OID, TEXT], (hooks, oid, ctx) =>
-    hooks.constraint(oid, ctx),
+  entry(
+    'pg_get_partkeydef',
+    [OID],
+    TEXT,
+    (oid, ctx) => ctx.objectNames.partitions.key(oid),
+    OF_CATALOG,
   ),
-  partitionFunction(
+  entry(
+    'pg_get_partition_constraintdef',
+    [OID],
+    TEXT,
+    (oid, ctx) => ctx.objectNames.partitions.constraint(oid, ctx),
+    OF_CATALOG,
+  ),
+  entry(
     'pg_partition_root',
-    [REGCLASS, REGCLASS],
-    (hooks, oid) => [...ancestors(hooks, oid)].at(-1) ?? null,
+    [REGCLASS],
+    REGCLASS,
+    (oid, ctx) => [...ancestors(ctx.objectNames.partitions, oid)].at(-1) ?? null,
+    OF_CATALOG,
   ),
 ];
 
 export const PARTITION_SETS: readonly SetEntry[] = [
-  {
-    name: 'pg_partition_ancestors',
-    argTypes: [REGCLASS],
-    resultType: REGCLASS,
-    columnName: 'relid',
-    volatility: 'stable',
-    rows: ([oid], ctx) => [...ancestors(ctx.objectNames.partitions, oid as number)],
-  },
-  {
-    name: 'pg_partition_tree',
-    argTypes: [REGCLASS],
-    resultType: recordOf([
+  setEntry(
+    'pg_partition_ancestors',
+    [REGCLASS],
+    REGCLASS,
+    (oid, ctx) => [...ancestors(ctx.objectNames.partitions, oid)],
+    { volatility: 'stable', columnName: 'relid' },
+  ),
+  setEntry(
+    'pg_partition_tree',
+    [REGCLASS],
+    recordOf([
       { name: 'relid', type: REGCLASS },
       { name: 'parentrelid', type: REGCLASS },
       { name: 'isleaf', type: BOOL },
       { name: 'level', type: INT4 },
     ]),
-    volatility: 'stable',
-    rows: ([oid], ctx) => [...tree(ctx.objectNames.partitions, oid as number)],
-  },
+    (oid, ctx) => [...tree(ctx.objectNames.partitions, oid)],
+    { volatility: 'stable' },
+  ),
 ];

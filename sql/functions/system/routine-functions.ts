@@ -1,9 +1,8 @@
 /** SQL functions that describe functions, procedures and triggers by OID, such as `pg_get_functiondef`. */
-import type { Datum } from '../../types/datum.ts';
-import type { SqlType } from '../../types/sql-type.ts';
 import { BOOL, INT4, OID, TEXT } from '../../types/sql-type.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
+import { optional } from '../signature.ts';
 
 /**
  * Catalog lookups for routines and triggers. Each returns null if the OID is unknown or the object lacks the requested
@@ -22,40 +21,46 @@ export interface RoutineHooks {
   triggerDefinition(trigger: number, isPretty: boolean): string | null;
 }
 
-function routineInfoFunction(
+const OF_CATALOG = { volatility: 'stable', asksForNames: true } as const;
+
+function describing(
   name: string,
-  answer: (hooks: RoutineHooks, oid: number, more: Datum | undefined) => Datum,
-  moreTypes: readonly SqlType[] = [],
-  resultType: SqlType = TEXT,
+  describe: (hooks: RoutineHooks, oid: number) => string | null,
 ): FunctionEntry {
   return entry(
     name,
-    [OID, ...moreTypes],
-    resultType,
-    ([oid, more], ctx) => answer(ctx.objectNames.routines, oid as number, more),
-    { volatility: 'stable', asksForNames: true },
+    [OID],
+    TEXT,
+    (oid, ctx) => describe(ctx.objectNames.routines, oid),
+    OF_CATALOG,
   );
 }
 
 export const ROUTINE_FUNCTIONS: readonly FunctionEntry[] = [
-  routineInfoFunction('pg_function_is_visible', (hooks, fn) => hooks.isVisible(fn), [], BOOL),
-  routineInfoFunction('pg_get_function_arguments', (hooks, fn) => hooks.argumentsOf(fn, true)),
-  routineInfoFunction('pg_get_function_identity_arguments', (hooks, fn) =>
-    hooks.argumentsOf(fn, false),
+  entry(
+    'pg_function_is_visible',
+    [OID],
+    BOOL,
+    (fn, ctx) => ctx.objectNames.routines.isVisible(fn),
+    OF_CATALOG,
   ),
-  routineInfoFunction(
+  describing('pg_get_function_arguments', (hooks, fn) => hooks.argumentsOf(fn, true)),
+  describing('pg_get_function_identity_arguments', (hooks, fn) => hooks.argumentsOf(fn, false)),
+  entry(
     'pg_get_function_arg_default',
-    (hooks, fn, at) => hooks.defaultOf(fn, at as number),
-    [INT4],
+    [OID, INT4],
+    TEXT,
+    (fn, at, ctx) => ctx.objectNames.routines.defaultOf(fn, at),
+    OF_CATALOG,
   ),
-  routineInfoFunction('pg_get_function_result', (hooks, fn) => hooks.resultOf(fn)),
-  routineInfoFunction('pg_get_function_sqlbody', (hooks, fn) => hooks.standardBody(fn)),
-  routineInfoFunction('pg_get_functiondef', (hooks, fn) => hooks.definition(fn)),
-  ...[[], [BOOL]].map((types) =>
-    routineInfoFunction(
-      'pg_get_triggerdef',
-      (hooks, id, isPretty) => hooks.triggerDefinition(id, isPretty === true),
-      types,
-    ),
+  describing('pg_get_function_result', (hooks, fn) => hooks.resultOf(fn)),
+  describing('pg_get_function_sqlbody', (hooks, fn) => hooks.standardBody(fn)),
+  describing('pg_get_functiondef', (hooks, fn) => hooks.definition(fn)),
+  entry(
+    'pg_get_triggerdef',
+    [OID, optional(BOOL)],
+    TEXT,
+    (id, isPretty, ctx) => ctx.objectNames.routines.triggerDefinition(id, isPretty === true),
+    OF_CATALOG,
   ),
 ];

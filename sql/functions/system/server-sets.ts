@@ -5,7 +5,9 @@
 import { columnOfText } from '../../types/column-text.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { BOOL, INT4, OID, TEXT, recordOf } from '../../types/sql-type.ts';
-import type { SetEntry } from '../set-functions.ts';
+import { optional } from '../signature.ts';
+import type { SetEntry } from '../function-entry.ts';
+import { setEntry } from '../function-entry.ts';
 
 /** Returns the column definitions `param1` to `param20` of `pg_stat_get_progress_info`. */
 function progressColumns(): string {
@@ -95,31 +97,30 @@ export function serverSetColumns(name: string): readonly string[] {
   return COLUMNS.get(name) ?? [];
 }
 
-/** Argument types of each overload. Functions that are not listed take no arguments. */
-const ARGUMENTS: ReadonlyMap<string, readonly (readonly SqlType[])[]> = new Map([
-  ['pg_ls_tmpdir', [[], [OID]]],
-  ['pg_stat_get_activity', [[INT4]]],
-  ['pg_stat_get_progress_info', [[TEXT]]],
-  ['pg_stat_statements', [[BOOL]]],
+/** The parameter of each function that has one. */
+const PARAMETERS = new Map<string, SqlType | ReturnType<typeof optional>>([
+  ['pg_ls_tmpdir', optional(OID)],
+  ['pg_stat_get_activity', INT4],
+  ['pg_stat_get_progress_info', TEXT],
+  ['pg_stat_statements', BOOL],
 ]);
 
-export const SERVER_SETS: readonly SetEntry[] = [...COLUMNS].flatMap(([name, columns]) => {
-  return (ARGUMENTS.get(name) ?? [[]]).map((argTypes) => serverSet(name, columns, argTypes));
-});
+export const SERVER_SETS: readonly SetEntry[] = [...COLUMNS].map(([name, columns]) =>
+  serverSet(name, columns),
+);
 
-function serverSet(
-  name: string,
-  columns: readonly string[],
-  argTypes: readonly SqlType[],
-): SetEntry {
+function serverSet(name: string, columns: readonly string[]): SetEntry {
   const resultType = recordOf(columns.map(columnOfText));
-  return {
+  const options = { volatility: 'stable', isStrict: false } as const;
+  const parameter = PARAMETERS.get(name);
+  if (parameter === undefined)
+    return setEntry(name, [], resultType, (ctx) => ctx.serverRows(name, []), options);
+  return setEntry(
     name,
-    argTypes,
+    [parameter],
     resultType,
-    volatility: 'stable',
-    isStrict: false,
-    rows: ([argument = null], ctx) => {
+    (given, ctx) => {
+      const argument = given ?? null;
       const rows = ctx.serverRows(name, name === 'pg_stat_statements' ? [argument] : []);
       // Progress is reported only for CREATE INDEX.
       const isOther = name === 'pg_stat_get_progress_info' && argument !== 'CREATE INDEX';
@@ -128,5 +129,6 @@ function serverSet(
       const isOfOne = name === 'pg_stat_get_activity' && argument !== null && argument !== -1;
       return isOfOne ? rows.filter((row) => row.elements[1] === argument) : rows;
     },
-  };
+    options,
+  );
 }

@@ -10,7 +10,7 @@ import { quoteIdentifier } from '../../parser/print/print.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
 import { formatUuid } from '../../types/text/characters.ts';
-import type { Datum, Interval } from '../../types/datum.ts';
+import type { Datum, Value } from '../../types/datum.ts';
 import { formatFloat8 } from '../../types/numeric/float-format.ts';
 import {
   BOOL,
@@ -42,6 +42,7 @@ import type { FunctionEntry } from '../function-entry.ts';
 import { socketAddress } from './socket-address.ts';
 import { xid8Of } from '../../types/modules/xid8.ts';
 import { INET, inetOfHost } from '../../types/modules/inet.ts';
+import { optional } from '../signature.ts';
 
 const INT4_ARRAY = must(arrayOf(INT4));
 const STABLE = { volatility: 'stable' } as const;
@@ -88,78 +89,72 @@ function currentSetting(ctx: EvalContext, name: string, isMissingOk: boolean): s
 }
 
 const SEQUENCES: readonly FunctionEntry[] = [
-  entry('nextval', [TEXT], INT8, (args, ctx) => ctx.sequences.nextval(args[0] as string), VOLATILE),
-  entry('currval', [TEXT], INT8, (args, ctx) => ctx.sequences.currval(args[0] as string), VOLATILE),
-  entry('lastval', [], INT8, (_args, ctx) => ctx.sequences.lastval(), VOLATILE),
+  entry('nextval', [TEXT], INT8, (name, ctx) => ctx.sequences.nextval(name), VOLATILE),
+  entry('currval', [TEXT], INT8, (name, ctx) => ctx.sequences.currval(name), VOLATILE),
+  entry('lastval', [], INT8, (ctx) => ctx.sequences.lastval(), VOLATILE),
+
   entry(
     'setval',
-    [TEXT, INT8],
+    [TEXT, INT8, optional(BOOL)],
     INT8,
-    (args, ctx) => ctx.sequences.setval(args[0] as string, args[1] as bigint, true),
-    VOLATILE,
-  ),
-  entry(
-    'setval',
-    [TEXT, INT8, BOOL],
-    INT8,
-    (args, ctx) => ctx.sequences.setval(args[0] as string, args[1] as bigint, args[2] === true),
+    (name, value, isCalled, ctx) => ctx.sequences.setval(name, value, isCalled ?? true),
     VOLATILE,
   ),
   entry(
     'pg_get_serial_sequence',
     [TEXT, TEXT],
     TEXT,
-    (args, ctx) => ctx.sequences.serialSequence(args[0] as string, args[1] as string),
+    (table, column, ctx) => ctx.sequences.serialSequence(table, column),
     STABLE,
   ),
 ];
 
 const SESSION: readonly FunctionEntry[] = [
-  entry('version', [], TEXT, (_args, ctx) => ctx.versionText, STABLE),
+  entry('version', [], TEXT, (ctx) => ctx.versionText, STABLE),
   ...['current_database', 'current_catalog'].map((name) =>
-    entry(name, [], NAME, (_args, ctx) => ctx.database, STABLE),
+    entry(name, [], NAME, (ctx) => ctx.database, STABLE),
   ),
-  entry('current_schema', [], NAME, (_args, ctx) => ctx.currentSchemas[0] ?? null, STABLE),
+  entry('current_schema', [], NAME, (ctx) => ctx.currentSchemas[0] ?? null, STABLE),
   entry(
     'current_schemas',
     [BOOL],
-    arrayOf(NAME) as SqlType,
-    ([withImplicit], { currentSchemas: path }) => {
-      const isImplicit = withImplicit === true && !path.includes('pg_catalog');
+    must(arrayOf(NAME)),
+    (withImplicit, { currentSchemas: path }) => {
+      const isImplicit = withImplicit && !path.includes('pg_catalog');
       return listArray(isImplicit ? ['pg_catalog', ...path] : path);
     },
     STABLE,
   ),
   ...['current_user', 'current_role', 'user'].map((name) =>
-    entry(name, [], NAME, (_args, ctx) => ctx.currentUser, STABLE),
+    entry(name, [], NAME, (ctx) => ctx.currentUser, STABLE),
   ),
-  entry('session_user', [], NAME, (_args, ctx) => ctx.sessionUser, STABLE),
+  entry('session_user', [], NAME, (ctx) => ctx.sessionUser, STABLE),
   ...transactionNumbers('txid_current', INT8, (number) => number),
   ...transactionNumbers('pg_current_xact_id', XID8, xid8Of),
-  entry('pg_export_snapshot', [], TEXT, (_args, ctx) => ctx.exportSnapshot(), VOLATILE),
+  entry('pg_export_snapshot', [], TEXT, (ctx) => ctx.exportSnapshot(), VOLATILE),
   entry(
     'pg_settings_get_flags',
     [TEXT],
     must(arrayOf(TEXT)),
-    ([name], ctx) => {
-      const flags = ctx.settingFlags(name as string);
+    (name, ctx) => {
+      const flags = ctx.settingFlags(name);
       return flags === undefined ? null : listArray(flags);
     },
     STABLE,
   ),
-  entry('pg_backend_pid', [], INT4, (_args, ctx) => ctx.backendPid, STABLE),
+  entry('pg_backend_pid', [], INT4, (ctx) => ctx.backendPid, STABLE),
   entry(
     'pg_blocking_pids',
     [INT4],
     INT4_ARRAY,
-    ([pid], ctx) => listArray(ctx.blockingPids(pid as number)),
+    (pid, ctx) => listArray(ctx.blockingPids(pid)),
     VOLATILE,
   ),
   entry(
     'pg_stat_reset_conflicts',
     [],
     VOID,
-    (_args, ctx) => {
+    (ctx) => {
       ctx.serverRows('pg_stat_reset_conflicts');
       return '';
     },
@@ -169,28 +164,25 @@ const SESSION: readonly FunctionEntry[] = [
     'pg_cancel_backend',
     [INT4],
     BOOL,
-    ([pid], ctx) => ctx.signalBackend(pid as number, 'cancel'),
+    (pid, ctx) => ctx.signalBackend(pid, 'cancel'),
     VOLATILE,
   ),
-  ...[[INT4], [INT4, INT8]].map((types) =>
-    entry(
-      'pg_terminate_backend',
-      types,
-      BOOL,
-      ([pid, timeoutMs = 0n], ctx) => {
-        // The timeout is only validated. A session terminates immediately, so there is nothing to wait for.
-        if ((timeoutMs as bigint) < 0n)
-          throw new SqlError('22003', '"timeout" must not be negative');
-        return ctx.signalBackend(pid as number, 'terminate');
-      },
-      VOLATILE,
-    ),
+  entry(
+    'pg_terminate_backend',
+    [INT4, optional(INT8)],
+    BOOL,
+    (pid, timeoutMs, ctx) => {
+      // The timeout is only validated. A session terminates immediately, so there is nothing to wait for.
+      if ((timeoutMs ?? 0n) < 0n) throw new SqlError('22003', '"timeout" must not be negative');
+      return ctx.signalBackend(pid, 'terminate');
+    },
+    VOLATILE,
   ),
   entry(
     'pg_reload_conf',
     [],
     BOOL,
-    (_args, ctx) => {
+    (ctx) => {
       ctx.reloadRules();
       return true;
     },
@@ -198,11 +190,11 @@ const SESSION: readonly FunctionEntry[] = [
   ),
   // Settings are read only at startup, so both times are the same.
   ...['pg_postmaster_start_time', 'pg_conf_load_time'].map((name) =>
-    entry(name, [], TIMESTAMPTZ, (_args, ctx) => ctx.serverStartMicros, STABLE),
+    entry(name, [], TIMESTAMPTZ, (ctx) => ctx.serverStartMicros, STABLE),
   ),
   entry('pg_is_in_recovery', [], BOOL, () => false, STABLE),
-  entry('current_query', [], TEXT, (_args, ctx) => ctx.queryText, VOLATILE),
-  entry('pg_trigger_depth', [], INT4, (_args, ctx) => ctx.triggerDepth(), STABLE),
+  entry('current_query', [], TEXT, (ctx) => ctx.queryText, VOLATILE),
+  entry('pg_trigger_depth', [], INT4, (ctx) => ctx.triggerDepth(), STABLE),
   // Quorate has no JIT compiler and writes no log files.
   entry('pg_jit_available', [], BOOL, () => false, VOLATILE),
   entry('pg_current_logfile', [], TEXT, () => null, VOLATILE),
@@ -214,8 +206,8 @@ const SESSION: readonly FunctionEntry[] = [
     'pg_column_size',
     ['any'],
     INT4,
-    ([type = TEXT]) => {
-      return ([value = null]) => storedSize(type, value);
+    ([type]) => {
+      return (value) => storedSize(type, value);
     },
     STABLE,
   ),
@@ -223,7 +215,7 @@ const SESSION: readonly FunctionEntry[] = [
     'pg_collation_for',
     ['any'],
     TEXT,
-    ([type = TEXT]) =>
+    ([type]) =>
       () =>
         collationName(type),
     {
@@ -235,9 +227,9 @@ const SESSION: readonly FunctionEntry[] = [
     'set_config',
     [TEXT, TEXT, BOOL],
     TEXT,
-    ([name, value, isLocal], ctx) => {
+    (name, value, isLocal, ctx) => {
       if (typeof name !== 'string') throw new SqlError('22004', 'SET requires parameter name');
-      return ctx.changeSetting(name, (value ?? null) as string | null, isLocal === true);
+      return ctx.changeSetting(name, value, isLocal === true);
     },
     { isStrict: false, volatility: 'volatile' },
   ),
@@ -245,8 +237,8 @@ const SESSION: readonly FunctionEntry[] = [
     'pg_sequence_last_value',
     [REGCLASS],
     INT8,
-    ([sequence], ctx) => {
-      const name = ctx.objectNames.nameOf(REGCLASS.oid, sequence as number);
+    (sequence, ctx) => {
+      const name = ctx.objectNames.nameOf(REGCLASS.oid, sequence);
       const { last, isCalled } = ctx.sequences.row(name, 'Ur');
       return isCalled ? last : null;
     },
@@ -256,58 +248,46 @@ const SESSION: readonly FunctionEntry[] = [
     'pg_notify',
     [TEXT, TEXT],
     VOID,
-    ([channel, payload], ctx) => {
-      ctx.notifications.notify((channel ?? '') as string, (payload ?? '') as string);
+    (channel, payload, ctx) => {
+      ctx.notifications.notify(channel ?? '', payload ?? '');
       return '';
     },
     { isStrict: false, volatility: 'volatile' },
   ),
-  entry(
-    'pg_notification_queue_usage',
-    [],
-    FLOAT8,
-    (_args, ctx) => ctx.notifications.usage(),
-    VOLATILE,
-  ),
+  entry('pg_notification_queue_usage', [], FLOAT8, (ctx) => ctx.notifications.usage(), VOLATILE),
   ...(['client', 'server'] as const).flatMap((end) => [
     entry(
       `inet_${end}_addr`,
       [],
       INET,
-      (_args, ctx) => inetOfHost(socketAddress(ctx.addresses[end])?.host),
+      (ctx) => inetOfHost(socketAddress(ctx.addresses[end])?.host),
       STABLE,
     ),
     entry(
       `inet_${end}_port`,
       [],
       INT4,
-      (_args, ctx) => socketAddress(ctx.addresses[end])?.port ?? null,
+      (ctx) => socketAddress(ctx.addresses[end])?.port ?? null,
       STABLE,
     ),
   ]),
-  entry(
-    'current_setting',
-    [TEXT],
-    TEXT,
-    (args, ctx) => currentSetting(ctx, args[0] as string, false),
-    STABLE,
-  ),
+  entry('current_setting', [TEXT], TEXT, (name, ctx) => currentSetting(ctx, name, false), STABLE),
   entry(
     'current_setting',
     [TEXT, BOOL],
     TEXT,
-    (args, ctx) => currentSetting(ctx, args[0] as string, args[1] === true),
+    (name, flag, ctx) => currentSetting(ctx, name, flag),
     STABLE,
   ),
 ];
 
 /** Declares a sleep function. `secondsOf` converts the argument to a duration before the sleep starts. */
-function sleepEntry(
+function sleepEntry<T extends Value>(
   name: string,
-  type: SqlType,
-  secondsOf: (value: Datum, ctx: EvalContext) => number,
+  type: SqlType<T>,
+  secondsOf: (value: T, ctx: EvalContext) => number,
 ): FunctionEntry {
-  const sleep = ([value = null]: readonly Datum[], ctx: EvalContext): Datum => {
+  const sleep = (value: T, ctx: EvalContext): string => {
     ctx.sleep(secondsOf(value, ctx));
     return '';
   };
@@ -315,22 +295,21 @@ function sleepEntry(
 }
 
 const OTHERS: readonly FunctionEntry[] = [
-  sleepEntry('pg_sleep', FLOAT8, (seconds) => seconds as number),
+  sleepEntry('pg_sleep', FLOAT8, (seconds) => seconds),
   sleepEntry('pg_sleep_for', INTERVAL, (interval) => {
-    const { months, days, micros } = interval as Interval;
+    const { months, days, micros } = interval;
     return (months * 30 + days) * 86400 + Number(micros) / 1e6;
   }),
   sleepEntry(
     'pg_sleep_until',
     TIMESTAMPTZ,
-    (until, ctx) => Number((until as bigint) - ctx.clockMicros()) / 1e6,
+    (until, ctx) => Number(until - ctx.clockMicros()) / 1e6,
   ),
   entry(
     'setseed',
     [FLOAT8],
     VOID,
-    ([seed], ctx) => {
-      const value = seed as number;
+    (value, ctx) => {
       if (!(value >= -1 && value <= 1)) {
         const shown = formatFloat8(value);
         throw new SqlError('22023', `setseed parameter ${shown} is out of allowed range [-1,1]`);
@@ -340,12 +319,12 @@ const OTHERS: readonly FunctionEntry[] = [
     },
     VOLATILE,
   ),
-  entry('gen_random_uuid', [], UUID, (_args, ctx) => randomUuid(ctx), VOLATILE),
+  entry('gen_random_uuid', [], UUID, (ctx) => randomUuid(ctx), VOLATILE),
   typedEntry(
     'pg_typeof',
     ['any'],
     REGTYPE,
-    ([type = TEXT]) =>
+    ([type]) =>
       () =>
         typeOid(type),
     {
@@ -357,16 +336,15 @@ const OTHERS: readonly FunctionEntry[] = [
     'format_type',
     [OID, INT4],
     TEXT,
-    (args, ctx) => {
-      const [oid, modifier] = args as readonly (number | null)[];
-      if (oid === null || oid === undefined) return null;
+    (oid, modifier, ctx) => {
+      if (oid === null) return null;
       if (oid === 0) return '-';
       const type = typeOfOid(oid, modifier ?? -1);
       if (type === undefined) {
         const name = ctx.objectNames.nameOf(REGTYPE.oid, oid);
         return name === String(oid) ? '???' : name;
       }
-      return (modifier ?? null) === null ? displayName(type) : formatType(type);
+      return modifier === null ? displayName(type) : formatType(type);
     },
     { isStrict: false, volatility: 'stable', asksForNames: true },
   ),
@@ -374,18 +352,18 @@ const OTHERS: readonly FunctionEntry[] = [
 
 export const SESSION_FUNCTIONS: readonly FunctionEntry[] = [...SEQUENCES, ...SESSION, ...OTHERS];
 
-function transactionNumbers(
+function transactionNumbers<T extends Value>(
   name: string,
-  type: SqlType,
-  valueOf: (number: bigint) => Datum,
+  type: SqlType<T>,
+  valueOf: (number: bigint) => NoInfer<T>,
 ): FunctionEntry[] {
   return [
-    entry(name, [], type, (_args, ctx) => valueOf(ctx.transactionNumber()), STABLE),
+    entry(name, [], type, (ctx) => valueOf(ctx.transactionNumber()), STABLE),
     entry(
       `${name}_if_assigned`,
       [],
       type,
-      (_args, ctx) => (ctx.isTransactionNumbered() ? valueOf(ctx.transactionNumber()) : null),
+      (ctx) => (ctx.isTransactionNumbered() ? valueOf(ctx.transactionNumber()) : null),
       VOLATILE,
     ),
   ];

@@ -2,7 +2,7 @@
  * The `pg_stat_get_*` functions that return one statistic of a table, index or database. Each returns the value of the
  * matching column in a `pg_stat_*` view (catalog-queries.ts). As in PostgreSQL, an unknown OID gives 0 or NULL.
  */
-import type { ArrayValue, Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum, Value } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { FLOAT8, INT4, INT8, OID, TIMESTAMPTZ } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
@@ -16,7 +16,7 @@ const TABLE_SET = 'pg_stat_get_table_upkeep';
 /** Indexes a statement's rows of `TABLE_SET`, because a schema browser calls a function once for every table. */
 const indexes = new WeakMap<readonly ArrayValue[], ReadonlyMap<Datum | undefined, ArrayValue>>();
 
-function rowOf(rows: readonly ArrayValue[], table: Datum | undefined): ArrayValue | undefined {
+function rowOf(rows: readonly ArrayValue[], table: number): ArrayValue | undefined {
   let index = indexes.get(rows);
   if (index === undefined) {
     index = new Map(rows.map((row) => [row.elements[0], row]));
@@ -32,13 +32,17 @@ function tracked(name: string, column: string, type: SqlType): FunctionEntry {
     `pg_stat_get_${name}`,
     [OID],
     type,
-    ([table], ctx) => rowOf(ctx.serverRows(TABLE_SET), table)?.elements[at] ?? missing,
+    (table, ctx) => rowOf(ctx.serverRows(TABLE_SET), table)?.elements[at] ?? missing,
     STABLE,
   );
 }
 
 /** Declares functions for statistics that Quorate does not track. They always return `value`. */
-function untracked(names: string, type: SqlType, value: Datum): FunctionEntry[] {
+function untracked<T extends Value>(
+  names: string,
+  type: SqlType<T>,
+  value: NoInfer<T> | null,
+): FunctionEntry[] {
   return names
     .split(/\s+/)
     .map((name) => entry(`pg_stat_get_${name}`, [OID], type, () => value, STABLE));

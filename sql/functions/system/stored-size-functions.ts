@@ -7,7 +7,7 @@ import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import type { Span } from '../../../src/base/span.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Value } from '../../types/datum.ts';
 import { INT8, NAME, OID, REGCLASS, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { EvalContext, StoredSpans } from '../eval-context.ts';
@@ -30,50 +30,51 @@ function relationSizeFunction(
   name: string,
   spansIn: (spans: StoredSpans) => readonly Span[],
 ): FunctionEntry {
-  const size = ([relation]: readonly Datum[], ctx: EvalContext): Datum => {
-    const spans = ctx.objectNames.spansOf(relation as number);
+  const size = (relation: number, ctx: EvalContext): bigint | null => {
+    const spans = ctx.objectNames.spansOf(relation);
     return spans === null ? null : BigInt(ctx.bytesIn(spansIn(spans)));
   };
   return entry(name, [REGCLASS], INT8, size, OPTIONS);
 }
 
 function forkSizeFunction(): FunctionEntry {
-  const size = ([relation, fork]: readonly Datum[], ctx: EvalContext): Datum => {
-    if (!FORKS.includes(fork as string)) {
+  const size = (relation: number, fork: string, ctx: EvalContext): bigint | null => {
+    if (!FORKS.includes(fork)) {
       throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'invalid fork name', {
         hint: 'Valid fork names are "main", "fsm", "vm", and "init".',
       });
     }
-    const spans = ctx.objectNames.spansOf(relation as number);
+    const spans = ctx.objectNames.spansOf(relation);
     if (spans === null) return null;
     return fork === 'main' ? BigInt(ctx.bytesIn(spans.own)) : 0n;
   };
   return entry('pg_relation_size', [REGCLASS, TEXT], INT8, size, OPTIONS);
 }
 
-function totalSizeFunction(
+function totalSizeFunction<T extends Value>(
   name: string,
-  type: SqlType,
-  spansOf: (given: Datum) => readonly Span[] | undefined,
+  type: SqlType<T>,
+  spansOf: (given: T) => readonly Span[] | undefined,
 ): FunctionEntry {
-  const size = ([given = null]: readonly Datum[], ctx: EvalContext): Datum => {
+  const size = (given: T, ctx: EvalContext): bigint | null => {
     const spans = spansOf(given);
     return spans === undefined ? null : BigInt(ctx.bytesIn(spans));
   };
   return entry(name, [type], INT8, size, { volatility: 'stable' });
 }
 
-function databaseSizeFunction(type: SqlType): FunctionEntry {
-  const size = ([given]: readonly Datum[], ctx: EvalContext): Datum => {
+function databaseSizeFunction(type: SqlType<number | string>): FunctionEntry {
+  const size = (given: number | string, ctx: EvalContext): bigint | null => {
     const rows = ctx.serverRows('pg_stat_get_database_sizes').map(({ elements }) => elements);
-    const [, name, bytes = null] = rows.find((row) => row[type === OID ? 0 : 1] === given) ?? [];
-    if (bytes !== null || (name === undefined && type === OID)) return bytes;
-    if (name !== undefined) {
-      const message = `permission denied for database ${name as string}`;
+    const [, name, bytes] = rows.find((row) => row[type === OID ? 0 : 1] === given) ?? [];
+    if (typeof bytes === 'bigint') return bytes;
+    if (name === undefined && type === OID) return null;
+    if (typeof name === 'string') {
+      const message = `permission denied for database ${name}`;
       throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
     }
-    if (FIRST_DATABASE_NAMES[1] === given) return size([FIRST_DATABASE_NAMES[0]], ctx);
-    const message = `database "${given as string}" does not exist`;
+    if (FIRST_DATABASE_NAMES[1] === given) return size(FIRST_DATABASE_NAMES[0], ctx);
+    const message = `database "${given}" does not exist`;
     throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, message);
   };
   return entry('pg_database_size', [type], INT8, size, { volatility: 'stable' });
@@ -92,11 +93,11 @@ export const STORED_SIZE_FUNCTIONS: readonly FunctionEntry[] = [
   relationSizeFunction('pg_total_relation_size', ({ own, indexes }) => [...own, ...indexes]),
   databaseSizeFunction(OID),
   databaseSizeFunction(NAME),
-  totalSizeFunction('pg_tablespace_size', OID, (oid) => tablespace(oid as number)),
+  totalSizeFunction('pg_tablespace_size', OID, (oid) => tablespace(oid)),
   totalSizeFunction('pg_tablespace_size', NAME, (name) => {
-    const oid = TABLESPACES.get(name as string);
+    const oid = TABLESPACES.get(name);
     if (oid !== undefined) return tablespace(oid);
-    const message = `tablespace "${name as string}" does not exist`;
+    const message = `tablespace "${name}" does not exist`;
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
   }),
 ];

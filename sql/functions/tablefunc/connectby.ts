@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { INT4, TEXT, displayName } from '../../types/sql-type.ts';
 import type { EvalContext, QueryingWork } from '../eval-context.ts';
@@ -78,7 +78,7 @@ function* rowsOf(
   { delimiter }: Tree,
   nodes: readonly Node[],
   ctx: EvalContext,
-): Iterable<Datum> {
+): Iterable<ArrayValue> {
   for (const [i, node] of nodes.entries()) {
     const branch = delimiter === undefined ? [] : [branchOf(node).join(delimiter)];
     const texts = [

@@ -5,7 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import type { EvalContext, QueryResult, QueryingWork, TextRow } from '../eval-context.ts';
 import { isSameType, rowOfTexts, wrongColumns } from './text-rows.ts';
@@ -20,7 +20,7 @@ export function crosstabByPosition(
   fields: Fields,
   source: string,
   ctx: EvalContext,
-): Iterable<Datum> {
+): Iterable<ArrayValue> {
   const result = resultOf(source, ctx);
   if (result.rows.length === 0) return [];
   const [name, , value, ...more] = result.columns;
@@ -45,7 +45,7 @@ export function crosstabByCategory(
   fields: Fields,
   [source, categories]: readonly [string, string],
   ctx: EvalContext,
-): Iterable<Datum> {
+): Iterable<ArrayValue> {
   const places = placesOf(resultOf(categories, ctx));
   const result = resultOf(source, ctx);
   if (result.rows.length === 0) return [];
@@ -101,7 +101,7 @@ function* joined(
   result: QueryResult,
   ctx: EvalContext,
   join: (rows: readonly TextRow[]) => TextRow,
-): Iterable<Datum> {
+): Iterable<ArrayValue> {
   let run: TextRow[] = [];
   for (const row of result.rows) {
     if (run.length > 0 && run[0]?.[0] !== row[0]) {

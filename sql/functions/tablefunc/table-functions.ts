@@ -2,65 +2,69 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { RecordField, SqlType } from '../../types/sql-type.ts';
+import type { RecordField } from '../../types/sql-type.ts';
 import { FLOAT8, INT4, RECORD, TEXT, fieldsOf, recordOf } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
-import type { SetEntry } from '../set-functions.ts';
 import { connectBy } from './connectby.ts';
 import { crosstabByCategory, crosstabByPosition } from './crosstab.ts';
-
-type Rows = (
-  fields: readonly RecordField[],
-  args: readonly Datum[],
-  ctx: EvalContext,
-) => Iterable<Datum>;
+import type { Implementation, ParameterList } from '../signature.ts';
+import type { SetEntry } from '../function-entry.ts';
+import { recordSetEntry, setEntry } from '../function-entry.ts';
+import { optional } from '../signature.ts';
 
 /** Declares a function whose result columns come from the caller's column definition list. */
-function recordSetFunction(name: string, argTypes: readonly SqlType[], rows: Rows): SetEntry {
-  return {
-    name,
-    argTypes,
-    resultType: RECORD,
-    volatility: 'stable',
-    rowsAs: (type) => (args, ctx) => rows(fieldsOf(type), args, ctx),
-    rows: () => {
-      const message = 'function returning record called in context that cannot accept type record';
-      throw new SqlError(SQLSTATE.FEATURE_NOT_SUPPORTED, message);
-    },
+function recordSetFunction<const A extends ParameterList>(
+  name: string,
+  parameters: A,
+  rowsOf: (fields: readonly RecordField[]) => Implementation<A, Iterable<Datum>>,
+): SetEntry {
+  const refuse = (): never => {
+    const message = 'function returning record called in context that cannot accept type record';
+    throw new SqlError(SQLSTATE.FEATURE_NOT_SUPPORTED, message);
   };
+  return recordSetEntry(
+    name,
+    parameters,
+    RECORD,
+    { of: (row) => rowsOf(fieldsOf(row)), refuse },
+    { volatility: 'stable' },
+  );
 }
-
-const crosstab: Rows = (fields, [source], ctx) => crosstabByPosition(fields, source as string, ctx);
 
 function crosstabOf(count: number): SetEntry {
   const names = ['row_name', ...Array.from({ length: count }, (_, i) => `category_${i + 1}`)];
   const fields = names.map((name) => ({ name, type: TEXT }));
-  return {
-    name: `crosstab${count}`,
-    argTypes: [TEXT],
-    resultType: recordOf(fields),
-    volatility: 'stable',
-    rows: (args, ctx) => crosstab(fields, args, ctx),
-  };
+  return setEntry(
+    `crosstab${count}`,
+    [TEXT],
+    recordOf(fields),
+    (source, ctx) => crosstabByPosition(fields, source, ctx),
+    { volatility: 'stable' },
+  );
 }
 
-function connectbyOf(isOrdered: boolean, hasBranch: boolean): SetEntry {
-  const types = [
-    ...Array<SqlType>(isOrdered ? 5 : 4).fill(TEXT),
-    INT4,
-    ...(hasBranch ? [TEXT] : []),
-  ];
-  return recordSetFunction('connectby', types, (fields, args, ctx) => {
-    const [table, key, parent, order] = args as readonly [string, string, string, string];
-    const [start, depthMax, delimiter] = args.slice(isOrdered ? 4 : 3) as [string, number, string?];
-    const tree = { table, key, parent, order: isOrdered ? order : undefined, start, depthMax };
-    return connectBy(fields, { ...tree, delimiter }, ctx);
-  });
-}
+const CONNECT_BY: readonly SetEntry[] = [
+  recordSetFunction(
+    'connectby',
+    [TEXT, TEXT, TEXT, TEXT, INT4, optional(TEXT)],
+    (fields) => (table, key, parent, start, depthMax, delimiter, ctx) =>
+      connectBy(fields, { table, key, parent, order: undefined, start, depthMax, delimiter }, ctx),
+  ),
+  recordSetFunction(
+    'connectby',
+    [TEXT, TEXT, TEXT, TEXT, TEXT, INT4, optional(TEXT)],
+    (fields) => (table, key, parent, order, start, depthMax, delimiter, ctx) =>
+      connectBy(fields, { table, key, parent, order, start, depthMax, delimiter }, ctx),
+  ),
+];
 
 /** Yields normally distributed random numbers, using the Box-Muller transform. */
-function* normalNumbers(args: readonly Datum[], ctx: EvalContext): Iterable<Datum> {
-  const [count, mean, deviation] = args as readonly [number, number, number];
+function* normalNumbers(
+  count: number,
+  mean: number,
+  deviation: number,
+  ctx: EvalContext,
+): Iterable<number> {
   if (count < 0) {
     throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'number of rows cannot be negative');
   }
@@ -72,25 +76,27 @@ function* normalNumbers(args: readonly Datum[], ctx: EvalContext): Iterable<Datu
 
 /** The tablefunc functions that run SQL queries themselves. */
 export const QUERYING_SETS: readonly SetEntry[] = [
-  recordSetFunction('crosstab', [TEXT], crosstab),
-  recordSetFunction('crosstab', [TEXT, INT4], crosstab),
-  recordSetFunction('crosstab', [TEXT, TEXT], (fields, args, ctx) =>
-    crosstabByCategory(fields, args as readonly [string, string], ctx),
+  recordSetFunction(
+    'crosstab',
+    [TEXT, optional(INT4)],
+    (fields) => (source, _count, ctx) => crosstabByPosition(fields, source, ctx),
+  ),
+  recordSetFunction(
+    'crosstab',
+    [TEXT, TEXT],
+    (fields) => (source, categories, ctx) => crosstabByCategory(fields, [source, categories], ctx),
   ),
   ...[2, 3, 4].map(crosstabOf),
-  ...[false, true].flatMap((isOrdered) => [
-    connectbyOf(isOrdered, false),
-    connectbyOf(isOrdered, true),
-  ]),
+  ...CONNECT_BY,
 ];
 
-export const NORMAL_RAND: SetEntry = {
-  name: 'normal_rand',
-  argTypes: [INT4, FLOAT8, FLOAT8],
-  resultType: FLOAT8,
-  volatility: 'volatile',
-  rows: normalNumbers,
-};
+export const NORMAL_RAND: SetEntry = setEntry(
+  'normal_rand',
+  [INT4, FLOAT8, FLOAT8],
+  FLOAT8,
+  normalNumbers,
+  { volatility: 'volatile' },
+);
 
 const QUERYING_NAMES = new Set(QUERYING_SETS.map(({ name }) => name));
 

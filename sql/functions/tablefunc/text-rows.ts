@@ -2,7 +2,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
@@ -13,7 +13,7 @@ export function rowOfTexts(
   fields: readonly RecordField[],
   texts: TextRow,
   ctx: EvalContext,
-): Datum {
+): ArrayValue {
   return listArray(
     fields.map(({ type }, i) => {
       const text = texts[i] ?? null;

@@ -7,9 +7,10 @@ import { checkInt4 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { sha2 } from '../crypto/sha2.ts';
+import { optional } from '../signature.ts';
 
-function bufferOf(value: unknown): Buffer {
-  const { buffer, byteOffset, byteLength } = value as Uint8Array;
+function bufferOf(value: Uint8Array): Buffer {
+  const { buffer, byteOffset, byteLength } = value;
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
@@ -45,39 +46,34 @@ function overlay(bytes: Buffer, part: Buffer, start: number, length = part.lengt
 }
 
 export const BINARY_FUNCTIONS: readonly FunctionEntry[] = [
-  entry('get_byte', [BYTEA, INT4], INT4, ([value, place]) => {
+  entry('get_byte', [BYTEA, INT4], INT4, (value, place) => {
     const bytes = bufferOf(value);
-    return bytes[placeIn(bytes.length, place as number)] ?? 0;
+    return bytes[placeIn(bytes.length, place)] ?? 0;
   }),
-  entry('set_byte', [BYTEA, INT4, INT4], BYTEA, ([value, place, byte]) => {
+  entry('set_byte', [BYTEA, INT4, INT4], BYTEA, (value, place, byte) => {
     const bytes = bufferOf(value);
-    return changed(bytes, placeIn(bytes.length, place as number), () => byte as number);
+    return changed(bytes, placeIn(bytes.length, place), () => byte);
   }),
-  entry('get_bit', [BYTEA, INT8], INT4, ([value, place]) => {
+  entry('get_bit', [BYTEA, INT8], INT4, (value, place) => {
     const bytes = bufferOf(value);
-    const at = placeIn(bytes.length * 8, place as bigint);
+    const at = placeIn(bytes.length * 8, place);
     return ((bytes[at >> 3] ?? 0) >> (at & 7)) & 1;
   }),
-  entry('set_bit', [BYTEA, INT8, INT4], BYTEA, ([value, place, bit]) => {
+  entry('set_bit', [BYTEA, INT8, INT4], BYTEA, (value, place, bit) => {
     const bytes = bufferOf(value);
-    return setBit(bytes, placeIn(bytes.length * 8, place as bigint), bit as number);
+    return setBit(bytes, placeIn(bytes.length * 8, place), bit);
   }),
-  entry('bit_count', [BYTEA], INT8, ([value]) => bitCount(bufferOf(value))),
+  entry('bit_count', [BYTEA], INT8, (value) => bitCount(bufferOf(value))),
   entry(
     'position',
     [BYTEA, BYTEA],
     INT4,
-    ([whole, part]) => bufferOf(whole).indexOf(bufferOf(part)) + 1,
+    (whole, part) => bufferOf(whole).indexOf(bufferOf(part)) + 1,
   ),
-  ...[
-    [BYTEA, BYTEA, INT4],
-    [BYTEA, BYTEA, INT4, INT4],
-  ].map((types) =>
-    entry('overlay', types, BYTEA, ([value, part, start, length]) =>
-      overlay(bufferOf(value), bufferOf(part), start as number, length as number | undefined),
-    ),
+  entry('overlay', [BYTEA, BYTEA, INT4, optional(INT4)], BYTEA, (value, part, start, length) =>
+    overlay(bufferOf(value), bufferOf(part), start, length),
   ),
   ...([224, 256, 384, 512] as const).map((bits) =>
-    entry(`sha${bits}`, [BYTEA], BYTEA, ([value]) => sha2(bits, value as Uint8Array)),
+    entry(`sha${bits}`, [BYTEA], BYTEA, (value) => sha2(bits, value)),
   ),
 ];

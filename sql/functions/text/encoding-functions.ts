@@ -7,6 +7,8 @@ import { checkSqlAscii, encodingName, textEncoding } from '../../types/text/enco
 import { BYTEA, INT4, NAME, TEXT } from '../../types/sql-type.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
+import type { Implementation, ParameterList, ResultOf } from '../signature.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 
 /** Encoding names, indexed by their id in PostgreSQL. */
 const ENCODINGS_BY_ID = (
@@ -27,8 +29,8 @@ function encodingOf(text: string, role: 'source ' | 'destination ' | ''): TextEn
   return encoding;
 }
 
-function bufferOf(bytes: unknown): Buffer {
-  const { buffer, byteOffset, byteLength } = bytes as Uint8Array;
+function bufferOf(bytes: Uint8Array): Buffer {
+  const { buffer, byteOffset, byteLength } = bytes;
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
@@ -43,8 +45,8 @@ function lengthIn(bytes: Buffer, encoding: TextEncoding): number {
   return bytes.length;
 }
 
-function encoded(text: string, encoding: unknown): Uint8Array {
-  return encodingOf(encoding as string, 'destination ').encode(text);
+function encoded(text: string, encoding: string): Uint8Array {
+  return encodingOf(encoding, 'destination ').encode(text);
 }
 
 /** Groups of encodings that convert directly into each other. All other conversions must be to or from UTF8. */
@@ -73,29 +75,30 @@ function converted(bytes: Buffer, from: TextEncoding, to: TextEncoding): Uint8Ar
 }
 
 /** Defines a stable function. PostgreSQL does not mark conversions immutable, because users can define their own. */
-function stable(...[name, argTypes, resultType, impl]: Parameters<typeof entry>): FunctionEntry {
-  return entry(name, argTypes, resultType, impl, { volatility: 'stable' });
+function stable<const A extends ParameterList, R extends SqlType>(
+  name: string,
+  parameters: A,
+  resultType: R,
+  impl: Implementation<A, ResultOf<R>>,
+): FunctionEntry {
+  return entry(name, parameters, resultType, impl, { volatility: 'stable' });
 }
 
 export const ENCODING_FUNCTIONS: readonly FunctionEntry[] = [
-  stable('convert_to', [TEXT, NAME], BYTEA, ([text, name]) => encoded(text as string, name)),
-  stable('convert_from', [BYTEA, NAME], TEXT, ([bytes, name]) =>
-    decoded(bufferOf(bytes), encodingOf(name as string, 'source ')),
+  stable('convert_to', [TEXT, NAME], BYTEA, (text, name) => encoded(text, name)),
+  stable('convert_from', [BYTEA, NAME], TEXT, (bytes, name) =>
+    decoded(bufferOf(bytes), encodingOf(name, 'source ')),
   ),
-  stable('convert', [BYTEA, NAME, NAME], BYTEA, ([bytes, from, to]) =>
-    converted(
-      bufferOf(bytes),
-      encodingOf(from as string, 'source '),
-      encodingOf(to as string, 'destination '),
-    ),
+  stable('convert', [BYTEA, NAME, NAME], BYTEA, (bytes, from, to) =>
+    converted(bufferOf(bytes), encodingOf(from, 'source '), encodingOf(to, 'destination ')),
   ),
-  stable('length', [BYTEA, NAME], INT4, ([bytes, name]) =>
-    lengthIn(bufferOf(bytes), encodingOf(name as string, '')),
+  stable('length', [BYTEA, NAME], INT4, (bytes, name) =>
+    lengthIn(bufferOf(bytes), encodingOf(name, '')),
   ),
-  stable('pg_client_encoding', [], NAME, (_args, ctx) => ctx.setting('client_encoding') ?? 'UTF8'),
+  stable('pg_client_encoding', [], NAME, (ctx) => ctx.setting('client_encoding') ?? 'UTF8'),
   stable('getdatabaseencoding', [], NAME, () => 'UTF8'),
-  stable('pg_encoding_to_char', [INT4], NAME, ([id]) => ENCODINGS_BY_ID[id as number] ?? ''),
-  stable('pg_char_to_encoding', [NAME], INT4, ([name]) =>
-    ENCODINGS_BY_ID.indexOf(encodingName(name as string) ?? ''),
+  stable('pg_encoding_to_char', [INT4], NAME, (id) => ENCODINGS_BY_ID[id] ?? ''),
+  stable('pg_char_to_encoding', [NAME], INT4, (name) =>
+    ENCODINGS_BY_ID.indexOf(encodingName(name) ?? ''),
   ),
 ];

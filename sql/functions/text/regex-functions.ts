@@ -5,14 +5,14 @@ import { Regex } from '../../regex/regex.ts';
 import { similarToRegex } from '../../regex/similar.ts';
 import { characterCount, offsetOfCharacter } from '../../types/text/characters.ts';
 import { listArray } from '../../types/arrays/array.ts';
-import type { ArrayValue, Datum } from '../../types/datum.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import type { ArrayValue } from '../../types/datum.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { PatternCache } from './pattern-cache.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { takeAutomatonWeight } from '../../regex/automaton.ts';
+import { optional } from '../signature.ts';
 
 const regexCache = new PatternCache<Regex>();
 
@@ -120,7 +120,7 @@ export function replaceByRegex(
 }
 
 /** Returns the text of the first capture group, or of the whole match if the pattern has no groups. */
-function substring(value: string, pattern: string): Datum {
+function substring(value: string, pattern: string): string | null {
   const regex = regexOf(pattern);
   const match = regex.exec(value);
   const span = match?.[regex.groupCount > 0 ? 1 : 0];
@@ -164,83 +164,80 @@ export function* splitByRegex(value: string, pattern: string, flags: string): It
   yield value.slice(done);
 }
 
-type Arguments = readonly Datum[];
-const textOf = (args: Arguments, index: number): string =>
-  (args[index] as string | undefined) ?? '';
-const intOf = (args: Arguments, index: number, otherwise: number): number =>
-  (args[index] as number | undefined) ?? otherwise;
-
 /** Reads and validates the argument `start` at `index` and the argument `n` after it. */
-function matchSelectorOf(args: Arguments, index: number, nthMin: number): MatchSelector {
-  const start = checked('start', intOf(args, index, 1), 1);
-  return { start, nth: checked('n', intOf(args, index + 1, 1), nthMin) };
+function matchSelectorOf(nthMin: number, start = 1, nth = 1): MatchSelector {
+  return { start: checked('start', start, 1), nth: checked('n', nth, nthMin) };
 }
 
-/** Declares one overload for each argument count from `least` to `types.length`. */
-function overloads(
-  name: string,
-  types: readonly SqlType[],
-  least: number,
-  result: SqlType,
-  compute: (args: Arguments) => Datum,
-): FunctionEntry[] {
-  return Array.from({ length: types.length - least + 1 }, (_, i) =>
-    entry(name, types.slice(0, least + i), result, compute),
-  );
-}
+const INT4_OPTION = optional(INT4);
+const FLAGS = optional(TEXT);
 
 export const REGEX_FUNCTIONS: readonly FunctionEntry[] = [
-  entry('substring', [TEXT, TEXT], TEXT, (args) => substring(textOf(args, 0), textOf(args, 1))),
+  entry('substring', [TEXT, TEXT], TEXT, substring),
   // Older dumps use `similar_escape` for SIMILAR TO. A NULL escape argument selects the default escape character.
   entry(
     'similar_escape',
     [TEXT, TEXT],
     TEXT,
-    ([pattern, escape]) =>
-      typeof pattern === 'string' ? similarToRegex(pattern, (escape ?? undefined) as string) : null,
+    (pattern, escape) =>
+      typeof pattern === 'string' ? similarToRegex(pattern, escape ?? undefined) : null,
     { isStrict: false },
   ),
-  ...overloads('similar_to_escape', [TEXT, TEXT], 1, TEXT, ([pattern, escape]) =>
-    similarToRegex(pattern as string, escape as string | undefined),
+  entry('similar_to_escape', [TEXT, optional(TEXT)], TEXT, similarToRegex),
+  entry('substring', [TEXT, TEXT, TEXT], TEXT, (value, pattern, escape) =>
+    substring(value, similarToRegex(pattern, escape)),
   ),
-  entry('substring', [TEXT, TEXT, TEXT], TEXT, (args) =>
-    substring(textOf(args, 0), similarToRegex(textOf(args, 1), textOf(args, 2))),
+  entry('regexp_like', [TEXT, TEXT, FLAGS], BOOL, (value, pattern, flags = '') =>
+    regexOf(pattern, withoutGlobal('regexp_like', flags)).test(value),
   ),
-  ...overloads('regexp_like', [TEXT, TEXT, TEXT], 2, BOOL, (args) =>
-    regexOf(textOf(args, 1), withoutGlobal('regexp_like', textOf(args, 2))).test(textOf(args, 0)),
+  entry(
+    'regexp_count',
+    [TEXT, TEXT, INT4_OPTION, FLAGS],
+    INT4,
+    (value, pattern, from = 1, flags = '') => {
+      const start = checked('start', from, 1);
+      const regex = regexOf(pattern, withoutGlobal('regexp_count', flags));
+      const matches = matchesFrom(value, regex, start)[Symbol.iterator]();
+      let count = 0;
+      while (matches.next().done !== true) count++;
+      return count;
+    },
   ),
-  ...overloads('regexp_count', [TEXT, TEXT, INT4, TEXT], 2, INT4, (args) => {
-    const start = checked('start', intOf(args, 2, 1), 1);
-    const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_count', textOf(args, 3)));
-    const matches = matchesFrom(textOf(args, 0), regex, start)[Symbol.iterator]();
-    let count = 0;
-    while (matches.next().done !== true) count++;
-    return count;
-  }),
-  ...overloads('regexp_substr', [TEXT, TEXT, INT4, INT4, TEXT, INT4], 2, TEXT, (args) => {
-    const value = textOf(args, 0);
-    const choice = matchSelectorOf(args, 2, 1);
-    const group = checked('subexpr', intOf(args, 5, 0), 0);
-    const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_substr', textOf(args, 4)));
-    const span = nthMatch(value, regex, choice)?.[groupIndex(regex, group)];
-    return span === undefined ? null : value.slice(...span);
-  }),
-  ...overloads('regexp_instr', [TEXT, TEXT, INT4, INT4, INT4, TEXT, INT4], 2, INT4, (args) => {
-    const value = textOf(args, 0);
-    const choice = matchSelectorOf(args, 2, 1);
-    const end = intOf(args, 4, 0);
-    if (end !== 0 && end !== 1) throw invalidParameter('endoption', end);
-    const group = checked('subexpr', intOf(args, 6, 0), 0);
-    const regex = regexOf(textOf(args, 1), withoutGlobal('regexp_instr', textOf(args, 5)));
-    const span = nthMatch(value, regex, choice)?.[groupIndex(regex, group)];
-    return span === undefined ? 0 : characterCount(value.slice(0, span[end === 1 ? 1 : 0])) + 1;
-  }),
-  ...overloads('regexp_replace', [TEXT, TEXT, TEXT, TEXT], 3, TEXT, (args) =>
-    replaceByRegex(textOf(args, 0), textOf(args, 1), textOf(args, 2), textOf(args, 3)),
+  entry(
+    'regexp_substr',
+    [TEXT, TEXT, INT4_OPTION, INT4_OPTION, FLAGS, INT4_OPTION],
+    TEXT,
+    (value, pattern, start, nth, flags = '', subexpr = 0) => {
+      const choice = matchSelectorOf(1, start, nth);
+      const group = checked('subexpr', subexpr, 0);
+      const regex = regexOf(pattern, withoutGlobal('regexp_substr', flags));
+      const span = nthMatch(value, regex, choice)?.[groupIndex(regex, group)];
+      return span === undefined ? null : value.slice(...span);
+    },
   ),
-  ...overloads('regexp_replace', [TEXT, TEXT, TEXT, INT4, INT4, TEXT], 4, TEXT, (args) => {
-    const choice = matchSelectorOf(args, 3, 0);
-    const regex = regexOf(textOf(args, 1), textOf(args, 5).replaceAll('g', ''));
-    return replace(textOf(args, 0), regex, textOf(args, 2), choice);
-  }),
+  entry(
+    'regexp_instr',
+    [TEXT, TEXT, INT4_OPTION, INT4_OPTION, INT4_OPTION, FLAGS, INT4_OPTION],
+    INT4,
+    (value, pattern, start, nth, end = 0, flags = '', subexpr = 0) => {
+      const choice = matchSelectorOf(1, start, nth);
+      if (end !== 0 && end !== 1) throw invalidParameter('endoption', end);
+      const group = checked('subexpr', subexpr, 0);
+      const regex = regexOf(pattern, withoutGlobal('regexp_instr', flags));
+      const span = nthMatch(value, regex, choice)?.[groupIndex(regex, group)];
+      return span === undefined ? 0 : characterCount(value.slice(0, span[end === 1 ? 1 : 0])) + 1;
+    },
+  ),
+  entry('regexp_replace', [TEXT, TEXT, TEXT, FLAGS], TEXT, (value, pattern, by, flags = '') =>
+    replaceByRegex(value, pattern, by, flags),
+  ),
+  entry(
+    'regexp_replace',
+    [TEXT, TEXT, TEXT, INT4, INT4_OPTION, FLAGS],
+    TEXT,
+    (value, pattern, by, start, nth, flags = '') => {
+      const choice = matchSelectorOf(0, start, nth);
+      return replace(value, regexOf(pattern, flags.replaceAll('g', '')), by, choice);
+    },
+  ),
 ];

@@ -12,7 +12,7 @@ import {
 } from '../../types/text/characters.ts';
 import { mustFindCast } from '../../types/casts/casts.ts';
 import { trimBlanks } from '../../types/compare.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Datum, Value } from '../../types/datum.ts';
 import { BOOL, BPCHAR, BYTEA, INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { decodeHex, decodeBytea, decodeText, encodeText } from '../../types/text-format.ts';
@@ -26,6 +26,7 @@ import { matchesLike } from './like.ts';
 import { REGEX_FUNCTIONS } from './regex-functions.ts';
 import { doubled, escaped } from '../../types/text/escaping.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { optional, variadic } from '../signature.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -33,7 +34,7 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 const MAX_TEXT_LENGTH = 1 << 28;
 
 function text(name: string, compute: (value: string) => string): FunctionEntry {
-  return entry(name, [TEXT], TEXT, (args) => compute(args[0] as string));
+  return entry(name, [TEXT], TEXT, (value) => compute(value));
 }
 
 function lengthLimit(length: number): void {
@@ -79,8 +80,8 @@ function pad(value: string, length: number, fill: string, isLeft: boolean): stri
 }
 
 /** Maps each byte to one character, so that string code can also process `bytea`. */
-export function latin1(bytes: Datum | undefined): string {
-  return Buffer.from(bytes as Uint8Array).toString('latin1');
+export function latin1(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('latin1');
 }
 
 type Side = 'both' | 'left' | 'right';
@@ -224,12 +225,12 @@ export function quoteLiteral(value: string): string {
  * `%*2$s`).
  */
 function formatText(
-  args: readonly Datum[],
+  template: string | null,
+  values: readonly Datum[],
   types: readonly SqlType[],
   ctx: EvalContext,
 ): string | null {
-  const [template] = args;
-  if (template === null || template === undefined) return null;
+  if (template === null) return null;
   let next = 1;
   let length = 0;
   const argumentAt = (at: string | undefined): number => {
@@ -237,17 +238,17 @@ function formatText(
     if (index === 0) {
       throw new SqlError('22023', 'format specifies argument 0, but arguments are numbered from 1');
     }
-    if (index >= args.length) throw new SqlError('22023', 'too few arguments for format()');
+    if (index > values.length) throw new SqlError('22023', 'too few arguments for format()');
     next = index + 1;
     return index;
   };
   const widthOf = (index: number): number => {
-    const datum = args[index] ?? null;
+    const datum = values[index - 1] ?? null;
     if (datum === null) return 0;
-    return decodeText(INT4, encodeText(types[index] ?? TEXT, datum, ctx), ctx) as number;
+    return Number(decodeText(INT4, encodeText(types[index] ?? TEXT, datum, ctx), ctx));
   };
   const specifier = /%(?:(\d+)\$)?(-)?(?:(\d+)|(\*)(?:(\d+)\$)?)?([a-zA-Z%]?)/g;
-  return (template as string).replace(
+  return template.replace(
     specifier,
     (
       _all,
@@ -273,7 +274,7 @@ function formatText(
       if (Math.abs(width) >= 2 ** 31) throw new SqlError('22003', 'number is out of range');
       lengthLimit(Math.abs(width));
       const index = argumentAt(at);
-      const value = formatArgument(args[index] ?? null, types[index] ?? TEXT, kind, ctx);
+      const value = formatArgument(values[index - 1] ?? null, types[index] ?? TEXT, kind, ctx);
       const isLeft = minus !== undefined || width < 0;
       const blanks = ' '.repeat(Math.max(0, Math.abs(width) - characterCount(value)));
       // An argument can be used many times, so the result may be far larger than the input.
@@ -348,48 +349,35 @@ function decodeBytes(value: string, format: string): Uint8Array {
 
 const LENGTHS: readonly FunctionEntry[] = [
   ...['length', 'char_length', 'character_length'].flatMap((name) => [
-    entry(name, [TEXT], INT4, (args) => characterCount(args[0] as string)),
-    entry(name, [BPCHAR], INT4, (args) => characterCount(trimBlanks(args[0] as string))),
+    entry(name, [TEXT], INT4, (text) => characterCount(text)),
+    entry(name, [BPCHAR], INT4, (text) => characterCount(trimBlanks(text))),
   ]),
-  entry('length', [BYTEA], INT4, (args) => (args[0] as Uint8Array).length),
-  entry('octet_length', [TEXT], INT4, (args) => Buffer.byteLength(args[0] as string, 'utf8')),
-  entry('octet_length', [BPCHAR], INT4, (args) => Buffer.byteLength(args[0] as string, 'utf8')),
-  entry('octet_length', [BYTEA], INT4, (args) => (args[0] as Uint8Array).length),
-  entry('bit_length', [TEXT], INT4, (args) => Buffer.byteLength(args[0] as string, 'utf8') * 8),
-  entry('bit_length', [BYTEA], INT4, (args) => (args[0] as Uint8Array).length * 8),
+  entry('length', [BYTEA], INT4, (bytes) => bytes.length),
+  entry('octet_length', [TEXT], INT4, (text) => Buffer.byteLength(text, 'utf8')),
+  entry('octet_length', [BPCHAR], INT4, (text) => Buffer.byteLength(text, 'utf8')),
+  entry('octet_length', [BYTEA], INT4, (bytes) => bytes.length),
+  entry('bit_length', [TEXT], INT4, (text) => Buffer.byteLength(text, 'utf8') * 8),
+  entry('bit_length', [BYTEA], INT4, (bytes) => bytes.length * 8),
 ];
 
 const SLICES: readonly FunctionEntry[] = [
   ...['substr', 'substring'].flatMap((name) => [
-    entry(name, [TEXT, INT4], TEXT, (args) => substring(args[0] as string, args[1] as number)),
-    entry(name, [TEXT, INT4, INT4], TEXT, (args) =>
-      substring(args[0] as string, args[1] as number, args[2] as number),
-    ),
-    entry(name, [BYTEA, INT4], BYTEA, (args) => {
-      const start = (args[1] as number) - 1;
-      return (args[0] as Uint8Array).subarray(Math.max(0, start));
-    }),
-    entry(name, [BYTEA, INT4, INT4], BYTEA, (args) => {
-      const start = (args[1] as number) - 1;
-      const length = args[2] as number;
+    entry(name, [TEXT, INT4, optional(INT4)], TEXT, substring),
+    entry(name, [BYTEA, INT4], BYTEA, (bytes, start) => bytes.subarray(Math.max(0, start - 1))),
+    entry(name, [BYTEA, INT4, INT4], BYTEA, (bytes, start, length) => {
       if (length < 0) throw new SqlError('22011', 'negative substring length not allowed');
-      return (args[0] as Uint8Array).subarray(Math.max(0, start), Math.max(0, start + length));
+      return bytes.subarray(Math.max(0, start - 1), Math.max(0, start - 1 + length));
     }),
   ]),
-  entry('left', [TEXT, INT4], TEXT, (args) => leftOf(args[0] as string, args[1] as number)),
-  entry('right', [TEXT, INT4], TEXT, (args) => rightOf(args[0] as string, args[1] as number)),
-  entry('split_part', [TEXT, TEXT, INT4], TEXT, (args) =>
-    splitPart(args[0] as string, args[1] as string, args[2] as number),
+  entry('left', [TEXT, INT4], TEXT, (value, count) => leftOf(value, count)),
+  entry('right', [TEXT, INT4], TEXT, (value, count) => rightOf(value, count)),
+  entry('split_part', [TEXT, TEXT, INT4], TEXT, (value, delimiter, field) =>
+    splitPart(value, delimiter, field),
   ),
   ...['strpos', 'position'].map((name) =>
-    entry(name, [TEXT, TEXT], INT4, (args) => position(args[0] as string, args[1] as string)),
+    entry(name, [TEXT, TEXT], INT4, (value, part) => position(value, part)),
   ),
-  entry('overlay', [TEXT, TEXT, INT4], TEXT, (args) =>
-    overlay(args[0] as string, args[1] as string, args[2] as number),
-  ),
-  entry('overlay', [TEXT, TEXT, INT4, INT4], TEXT, (args) =>
-    overlay(args[0] as string, args[1] as string, args[2] as number, args[3] as number),
-  ),
+  entry('overlay', [TEXT, TEXT, INT4, optional(INT4)], TEXT, overlay),
 ];
 
 function overlay(value: string, part: string, start: number, length?: number): string {
@@ -400,10 +388,9 @@ function overlay(value: string, part: string, start: number, length?: number): s
 
 function trims(name: string, side: Side): FunctionEntry[] {
   return [
-    entry(name, [TEXT], TEXT, (args) => trimSet(args[0] as string, ' ', side)),
-    entry(name, [TEXT, TEXT], TEXT, (args) => trimSet(args[0] as string, args[1] as string, side)),
-    entry(name, [BYTEA, BYTEA], BYTEA, (args) =>
-      Buffer.from(trimSet(latin1(args[0]), latin1(args[1]), side), 'latin1'),
+    entry(name, [TEXT, optional(TEXT)], TEXT, (value, set = ' ') => trimSet(value, set, side)),
+    entry(name, [BYTEA, BYTEA], BYTEA, (bytes, other) =>
+      Buffer.from(trimSet(latin1(bytes), latin1(other), side), 'latin1'),
     ),
   ];
 }
@@ -418,53 +405,41 @@ const CHANGES: readonly FunctionEntry[] = [
   ...trims('btrim', 'both'),
   ...trims('ltrim', 'left'),
   ...trims('rtrim', 'right'),
-  entry('lpad', [TEXT, INT4], TEXT, (args) => pad(args[0] as string, args[1] as number, ' ', true)),
-  entry('rpad', [TEXT, INT4], TEXT, (args) =>
-    pad(args[0] as string, args[1] as number, ' ', false),
+  entry('lpad', [TEXT, INT4, optional(TEXT)], TEXT, (value, length, fill = ' ') =>
+    pad(value, length, fill, true),
   ),
-  entry('lpad', [TEXT, INT4, TEXT], TEXT, (args) =>
-    pad(args[0] as string, args[1] as number, args[2] as string, true),
+  entry('rpad', [TEXT, INT4, optional(TEXT)], TEXT, (value, length, fill = ' ') =>
+    pad(value, length, fill, false),
   ),
-  entry('rpad', [TEXT, INT4, TEXT], TEXT, (args) =>
-    pad(args[0] as string, args[1] as number, args[2] as string, false),
+  entry('repeat', [TEXT, INT4], TEXT, (value, count) => repeat(value, count)),
+  entry('replace', [TEXT, TEXT, TEXT], TEXT, (value, what, by) =>
+    what === '' ? value : replace(value, what, by),
   ),
-  entry('repeat', [TEXT, INT4], TEXT, (args) => repeat(args[0] as string, args[1] as number)),
-  entry('replace', [TEXT, TEXT, TEXT], TEXT, (args) =>
-    args[1] === ''
-      ? (args[0] ?? null)
-      : replace(args[0] as string, args[1] as string, args[2] as string),
-  ),
-  entry('translate', [TEXT, TEXT, TEXT], TEXT, (args) =>
-    translate(args[0] as string, args[1] as string, args[2] as string),
-  ),
+  entry('translate', [TEXT, TEXT, TEXT], TEXT, (value, from, to) => translate(value, from, to)),
 ];
 
 const CODES: readonly FunctionEntry[] = [
-  entry('ascii', [TEXT], INT4, (args) => (args[0] as string).codePointAt(0) ?? 0),
-  entry('chr', [INT4], TEXT, (args) => chr(args[0] as number)),
+  entry('ascii', [TEXT], INT4, (text) => text.codePointAt(0) ?? 0),
+  entry('chr', [INT4], TEXT, (code) => chr(code)),
   text('md5', (value) => md5Hex(Buffer.from(value, 'utf8'))),
-  entry('md5', [BYTEA], TEXT, (args) => md5Hex(args[0] as Uint8Array)),
-  entry('encode', [BYTEA, TEXT], TEXT, (args) =>
-    encodeBytes(args[0] as Uint8Array, args[1] as string),
-  ),
-  entry('decode', [TEXT, TEXT], BYTEA, (args) => decodeBytes(args[0] as string, args[1] as string)),
+  entry('md5', [BYTEA], TEXT, (message) => md5Hex(message)),
+  entry('encode', [BYTEA, TEXT], TEXT, (bytes, format) => encodeBytes(bytes, format)),
+  entry('decode', [TEXT, TEXT], BYTEA, (value, format) => decodeBytes(value, format)),
 ];
 
 const TESTS: readonly FunctionEntry[] = [
-  entry('starts_with', [TEXT, TEXT], BOOL, (args) =>
-    (args[0] as string).startsWith(args[1] as string),
-  ),
-  entry('like', [TEXT, TEXT], BOOL, (args) => matchesLike(args[0] as string, args[1] as string)),
-  entry('like', [BYTEA, BYTEA], BOOL, (args) => matchesLike(latin1(args[0]), latin1(args[1]))),
+  entry('starts_with', [TEXT, TEXT], BOOL, (text, other) => text.startsWith(other)),
+  entry('like', [TEXT, TEXT], BOOL, (text, pattern) => matchesLike(text, pattern)),
+  entry('like', [BYTEA, BYTEA], BOOL, (bytes, other) => matchesLike(latin1(bytes), latin1(other))),
   // LIKE with an ESCAPE clause becomes a call of these functions, with the escape character as the third argument.
-  entry('like_escape', [TEXT, TEXT, TEXT], BOOL, (args) =>
-    matchesLike(args[0] as string, args[1] as string, false, escapeOf(args[2] as string)),
+  entry('like_escape', [TEXT, TEXT, TEXT], BOOL, (text, pattern, value) =>
+    matchesLike(text, pattern, false, escapeOf(value)),
   ),
-  entry('like_escape', [BYTEA, BYTEA, BYTEA], BOOL, (args) =>
-    matchesLike(latin1(args[0]), latin1(args[1]), false, escapeOf(latin1(args[2]))),
+  entry('like_escape', [BYTEA, BYTEA, BYTEA], BOOL, (bytes, other, third) =>
+    matchesLike(latin1(bytes), latin1(other), false, escapeOf(latin1(third))),
   ),
-  entry('ilike_escape', [TEXT, TEXT, TEXT], BOOL, (args) =>
-    matchesLike(args[0] as string, args[1] as string, true, escapeOf(args[2] as string)),
+  entry('ilike_escape', [TEXT, TEXT, TEXT], BOOL, (text, pattern, value) =>
+    matchesLike(text, pattern, true, escapeOf(value)),
   ),
 ];
 
@@ -477,56 +452,65 @@ function escapeOf(value: string): string {
   return value;
 }
 
-/** Returns a function that casts a value to text and quotes it as an SQL literal. */
-function quotedOf(type: SqlType): (value: Datum, ctx: EvalContext) => string {
-  const cast = mustFindCast(type, TEXT, 'explicit');
-  return (value, ctx) => quoteLiteral(cast.apply(value, ctx) as string);
+/** Returns the cast from a type to `text`. */
+export function textCastOf(
+  type: SqlType,
+  context: 'assignment' | 'explicit',
+): (value: Value, ctx: EvalContext) => string {
+  return mustFindCast(type, TEXT, context).apply as (value: Value, ctx: EvalContext) => string;
 }
 
 const VARIADIC: readonly FunctionEntry[] = [
   typedEntry(
     'concat',
-    [],
+    [variadic('any')],
     TEXT,
-    (types) => (args, ctx) =>
-      args
+    (types) => (values, ctx) =>
+      values
         .map((datum, i) => (datum === null ? '' : encodeText(types[i] ?? TEXT, datum, ctx)))
         .join(''),
-    { variadicType: 'any', isStrict: false, volatility: 'stable' },
+    { isStrict: false, volatility: 'stable' },
   ),
   typedEntry(
     'concat_ws',
+    [TEXT, variadic('any')],
+    TEXT,
+    (types) => (separator, values, ctx) => {
+      if (separator === null) return null;
+      const parts: string[] = [];
+      for (let i = 0; i < values.length; i++) {
+        const datum = values[i] ?? null;
+        if (datum !== null) parts.push(encodeText(types[i + 1] ?? TEXT, datum, ctx));
+      }
+      requireHeap(parts.length * separator.length);
+      return parts.join(separator);
+    },
+    { isStrict: false, volatility: 'stable' },
+  ),
+  typedEntry(
+    'format',
+    [TEXT, variadic('any')],
+    TEXT,
+    (types) => (template, values, ctx) => formatText(template, values, types, ctx),
+    { isStrict: false, volatility: 'stable' },
+  ),
+  typedEntry(
+    'format',
     [TEXT],
     TEXT,
-    (types) => (args, ctx) => {
-      const [separator] = args;
-      if (separator === null || separator === undefined) return null;
-      const parts: string[] = [];
-      for (let i = 1; i < args.length; i++) {
-        const datum = args[i] ?? null;
-        if (datum !== null) parts.push(encodeText(types[i] ?? TEXT, datum, ctx));
-      }
-      requireHeap(parts.length * (separator as string).length);
-      return parts.join(separator as string);
+    (types) => (template, ctx) => formatText(template, [], types, ctx),
+    {
+      isStrict: false,
+      volatility: 'stable',
     },
-    { variadicType: 'any', isStrict: false, volatility: 'stable' },
   ),
-  typedEntry('format', [TEXT], TEXT, (types) => (args, ctx) => formatText(args, types, ctx), {
-    variadicType: 'any',
-    isStrict: false,
-    volatility: 'stable',
-  }),
-  typedEntry('format', [TEXT], TEXT, (types) => (args, ctx) => formatText(args, types, ctx), {
-    isStrict: false,
-    volatility: 'stable',
-  }),
   typedEntry(
     'quote_literal',
     ['any'],
     TEXT,
-    ([type = TEXT]) => {
-      const quoted = quotedOf(type);
-      return ([value = null], ctx) => quoted(value, ctx);
+    ([type]) => {
+      const textOf = textCastOf(type, 'explicit');
+      return (value, ctx) => quoteLiteral(textOf(value, ctx));
     },
     { volatility: 'stable' },
   ),
@@ -534,23 +518,25 @@ const VARIADIC: readonly FunctionEntry[] = [
     'quote_nullable',
     ['any'],
     TEXT,
-    ([type = TEXT]) => {
-      const quoted = quotedOf(type);
-      return ([value = null], ctx) => (value === null ? 'NULL' : quoted(value, ctx));
+    ([type]) => {
+      const textOf = textCastOf(type, 'explicit');
+      return (value, ctx) => (value === null ? 'NULL' : quoteLiteral(textOf(value, ctx)));
     },
     { isStrict: false, volatility: 'stable' },
   ),
-  typedEntry('num_nulls', [], INT4, () => (args) => args.filter((a) => a === null).length, {
-    variadicType: 'any',
+  entry('num_nulls', [variadic('any')], INT4, (values) => values.filter((a) => a === null).length, {
     isStrict: false,
   }),
-  typedEntry('num_nonnulls', [], INT4, () => (args) => args.filter((a) => a !== null).length, {
-    variadicType: 'any',
-    isStrict: false,
-  }),
-  entry('hashtext', [TEXT], INT4, ([text]) => hashText(text as string).low | 0),
-  entry('hashtextextended', [TEXT, INT8], INT8, ([text, seed]) => {
-    const { high, low } = hashText(text as string, seed as bigint);
+  entry(
+    'num_nonnulls',
+    [variadic('any')],
+    INT4,
+    (values) => values.filter((a) => a !== null).length,
+    { isStrict: false },
+  ),
+  entry('hashtext', [TEXT], INT4, (text) => hashText(text).low | 0),
+  entry('hashtextextended', [TEXT, INT8], INT8, (text, seed) => {
+    const { high, low } = hashText(text, seed);
     return BigInt.asIntN(64, (BigInt(high) << 32n) | BigInt(low));
   }),
 ];

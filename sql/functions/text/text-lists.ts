@@ -3,36 +3,42 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { MAX_ELEMENTS, listArray } from '../../types/arrays/array.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { BOOL, TEXT, arrayOf } from '../../types/sql-type.ts';
-import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { matchedGroups, splitByRegex, withoutGlobal } from './regex-functions.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { must } from '../../../src/base/assert.ts';
+import { optional } from '../signature.ts';
 
 /** Estimated memory for one substring and its slot in a growing array. */
 const REGEX_PART_BYTES = 64;
 
-export const TEXT_ARRAY = arrayOf(TEXT) as SqlType;
+export const TEXT_ARRAY = must(arrayOf(TEXT));
 
 /**
  * Splits a text into at most `countMax` parts. A NULL delimiter splits it into characters. Parts equal to `nullText`
  * become NULL. Returns undefined if the text is NULL.
  */
 function partsOf(
-  [value, delimiter, nullText]: readonly Datum[],
+  value: string | null,
+  delimiter: string | null,
+  nullText: string | null | undefined,
   countMax: number,
 ): Datum[] | undefined {
   if (typeof value !== 'string') return undefined;
   if (value === '') return [];
-  const text = delimiter as string | null;
-  const parts = text === '' ? [value] : value.split(text ?? /(?:)/u, countMax);
+  const parts = delimiter === '' ? [value] : value.split(delimiter ?? /(?:)/u, countMax);
   return parts.map((part) => (part === nullText ? null : part));
 }
 
 /** Lazily splits a text at a delimiter, by the rules of `string_to_array`. */
-export function* eachPartOf([value, delimiter, nullText]: readonly Datum[]): Iterable<Datum> {
+export function* eachPartOf(
+  value: string | null,
+  delimiter: string | null,
+  nullText: string | null | undefined,
+): Iterable<string | null> {
   if (typeof value !== 'string' || value === '') return;
   const parts = typeof delimiter === 'string' ? eachBetween(value, delimiter) : value;
   for (const part of parts) yield part === nullText ? null : part;
@@ -46,11 +52,6 @@ function* eachBetween(value: string, delimiter: string): Iterable<string> {
     from = to + delimiter.length;
   }
 }
-
-const WITH_FLAGS = [
-  [TEXT, TEXT],
-  [TEXT, TEXT, TEXT],
-];
 
 const IDENTIFIER = /"((?:[^"]|"")*)"|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*/iy;
 const BLANKS = /[ \t\n\r\f]*/y;
@@ -85,43 +86,49 @@ function identifiersIn(text: string, isStrict: boolean): readonly string[] {
   return parts;
 }
 
-const PARSE_IDENT = [[TEXT], [TEXT, BOOL]].map((argTypes) =>
-  entry('parse_ident', argTypes, TEXT_ARRAY, ([text, isStrict = true]) =>
-    listArray(identifiersIn(text as string, isStrict === true)),
-  ),
+const PARSE_IDENT = entry(
+  'parse_ident',
+  [TEXT, optional(BOOL)],
+  TEXT_ARRAY,
+  (text, isStrict = true) => listArray(identifiersIn(text, isStrict)),
 );
 
 /** Implements `regexp_match`. Returns the capture groups of the first match, or null if there is no match. */
-export function firstGroups(value: string, pattern: string, flags: string): Datum {
+export function firstGroups(value: string, pattern: string, flags: string): ArrayValue | null {
   const hint = 'Use the regexp_matches function instead.';
   const [match = null] = matchedGroups(value, pattern, withoutGlobal('regexp_match', flags, hint));
   return match;
 }
 
-const LISTS = WITH_FLAGS.flatMap((argTypes) => [
+const LISTS = [
   entry(
     'string_to_array',
-    argTypes,
+    [TEXT, TEXT, optional(TEXT)],
     TEXT_ARRAY,
-    (args) => {
-      const parts = partsOf(args, MAX_ELEMENTS + 1);
+    (value, delimiter, nullText) => {
+      const parts = partsOf(value, delimiter, nullText, MAX_ELEMENTS + 1);
       return parts === undefined ? null : listArray(parts);
     },
     { isStrict: false },
   ),
-  entry('regexp_match', argTypes, TEXT_ARRAY, ([value, pattern, flags = '']) =>
-    firstGroups(value as string, pattern as string, flags as string),
+  entry('regexp_match', [TEXT, TEXT, optional(TEXT)], TEXT_ARRAY, (value, pattern, flags = '') =>
+    firstGroups(value, pattern, flags),
   ),
-  entry('regexp_split_to_array', argTypes, TEXT_ARRAY, ([value, pattern, flags = '']) => {
-    const checked = withoutGlobal('regexp_split_to_array', flags as string);
-    const parts = splitByRegex(value as string, pattern as string, checked);
-    return listArray(
-      Array.from(parts, (part) => {
-        requireHeap(REGEX_PART_BYTES);
-        return part;
-      }),
-    );
-  }),
-]);
+  entry(
+    'regexp_split_to_array',
+    [TEXT, TEXT, optional(TEXT)],
+    TEXT_ARRAY,
+    (value, pattern, flags = '') => {
+      const checked = withoutGlobal('regexp_split_to_array', flags);
+      const parts = splitByRegex(value, pattern, checked);
+      return listArray(
+        Array.from(parts, (part) => {
+          requireHeap(REGEX_PART_BYTES);
+          return part;
+        }),
+      );
+    },
+  ),
+];
 
-export const TEXT_LIST_FUNCTIONS: readonly FunctionEntry[] = [...LISTS, ...PARSE_IDENT];
+export const TEXT_LIST_FUNCTIONS: readonly FunctionEntry[] = [...LISTS, PARSE_IDENT];

@@ -29,14 +29,7 @@ function normalize(text: string, form: string): string {
 }
 
 export const UNICODE_FUNCTIONS: readonly FunctionEntry[] = [
-  entry('unistr', [TEXT], TEXT, ([text]) => unistr(text as string)),
-  entry('normalize', [TEXT, TEXT], TEXT, ([text, form]) =>
-    normalize(text as string, form as string),
-  ),
-  entry(
-    'is_normalized',
-    [TEXT, TEXT],
-    BOOL,
-    ([text, form]) => normalize(text as string, form as string) === text,
-  ),
+  entry('unistr', [TEXT], TEXT, (text) => unistr(text)),
+  entry('normalize', [TEXT, TEXT], TEXT, (text, form) => normalize(text, form)),
+  entry('is_normalized', [TEXT, TEXT], BOOL, (text, form) => normalize(text, form) === text),
 ];

@@ -6,7 +6,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { comparatorFor, intervalSpan } from '../../types/compare.ts';
-import type { Datum, Interval } from '../../types/datum.ts';
+import type { Datum, Interval, Value } from '../../types/datum.ts';
 import {
   DECIMAL_NAN,
   addDecimals,
@@ -33,14 +33,15 @@ import {
   timestampOfDate,
 } from '../../types/datetime/temporal.ts';
 import { packTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
+import type { FormatContext } from '../../types/format-context.ts';
 import type { EvalContext } from '../eval-context.ts';
 
 /**
  * A frame bound relative to the current row's value `base`: `base - offset` if `isBefore`, otherwise `base + offset`.
  */
-export interface RangeEnd {
-  readonly base: Datum;
-  readonly offset: Datum;
+export interface RangeEnd<T = Datum, Offset = Datum> {
+  readonly base: T;
+  readonly offset: Offset;
   readonly isBefore: boolean;
 }
 
@@ -48,6 +49,14 @@ export interface RangeSupport {
   readonly offsetType: SqlType;
   /** Returns a negative number if the value sorts before the frame bound. Throws 22013 for a negative offset. */
   readonly compare: (value: Datum, end: RangeEnd, ctx: EvalContext) => number;
+}
+
+/** Declares support for columns whose datums are `T`. */
+function support<T extends Value, Offset extends Value>(
+  offsetType: SqlType<Offset>,
+  compare: (value: T, end: RangeEnd<T, Offset>, ctx: EvalContext) => number,
+): RangeSupport {
+  return { offsetType, compare: compare as RangeSupport['compare'] };
 }
 
 function refuseNegative(isNegative: boolean): void {
@@ -58,24 +67,23 @@ function refuseNegative(isNegative: boolean): void {
   );
 }
 
-function integers(offsetType: SqlType): RangeSupport {
-  return {
+function integers(offsetType: SqlType<number | bigint>): RangeSupport {
+  return support<number | bigint, number | bigint>(
     offsetType,
-    compare: (value, { base, offset, isBefore }) => {
-      const distance = BigInt(offset as number | bigint);
+    (value, { base, offset, isBefore }) => {
+      const distance = BigInt(offset);
       refuseNegative(distance < 0n);
-      const from = BigInt(base as number | bigint);
+      const from = BigInt(base);
       const end = isBefore ? from - distance : from + distance;
-      const own = BigInt(value as number | bigint);
+      const own = BigInt(value);
       return own < end ? -1 : own > end ? 1 : 0;
     },
-  };
+  );
 }
 
-const FLOATS: RangeSupport = {
-  offsetType: FLOAT8,
-  compare: (value, { base, offset, isBefore }) => {
-    const [own, from, distance] = [value as number, base as number, offset as number];
+const FLOATS = support<number, number>(
+  FLOAT8,
+  (own, { base: from, offset: distance, isBefore }) => {
     refuseNegative(Number.isNaN(distance) || distance < 0);
     if (Number.isNaN(own) || Number.isNaN(from)) return Number(isNaN(own)) - Number(isNaN(from));
     const end = isBefore ? from - distance : from + distance;
@@ -83,33 +91,35 @@ const FLOATS: RangeSupport = {
     if (Number.isNaN(end)) return 0;
     return own < end ? -1 : own > end ? 1 : 0;
   },
-};
+);
 
-const NUMERICS: RangeSupport = {
-  offsetType: NUMERIC,
-  compare: (value, { base, offset, isBefore }) => {
-    const [own, from, distance] = [value as Decimal, base as Decimal, offset as Decimal];
+const NUMERICS = support<Decimal, Decimal>(
+  NUMERIC,
+  (own, { base: from, offset: distance, isBefore }) => {
     refuseNegative(distance.kind === 'nan' || signOf(distance) < 0);
     if (own.kind === 'nan' || from.kind === 'nan') return compareDecimals(own, from);
     const end = isBefore ? subtractDecimals(from, distance) : addDecimals(from, distance);
     return compareDecimals(end, DECIMAL_NAN) === 0 ? 0 : compareDecimals(own, end);
   },
-};
+);
+
+/** Converts a date (a number) to a timestamp, and leaves a timestamp unchanged. */
+function momentOf(value: number | bigint): bigint {
+  return typeof value === 'number' ? timestampOfDate(value) : value;
+}
 
 function moments(
-  add: (base: Datum, interval: Interval, ctx: EvalContext) => bigint,
-  own: (value: Datum) => bigint = (value) => value as bigint,
+  add: (base: bigint, interval: Interval, ctx: FormatContext) => bigint,
 ): RangeSupport {
-  return {
-    offsetType: INTERVAL,
-    compare: (value, { base, offset, isBefore }, ctx) => {
-      const distance = offset as Interval;
+  return support<number | bigint, Interval>(
+    INTERVAL,
+    (value, { base, offset: distance, isBefore }, ctx) => {
       refuseNegative(intervalSpan(distance) < 0n);
-      const end = add(base, isBefore ? negateInterval(distance) : distance, ctx);
-      const at = own(value);
+      const end = add(momentOf(base), isBefore ? negateInterval(distance) : distance, ctx);
+      const at = momentOf(value);
       return at < end ? -1 : at > end ? 1 : 0;
     },
-  };
+  );
 }
 
 /**
@@ -117,28 +127,23 @@ function moments(
  * around midnight.
  */
 function times(shift: (base: bigint, by: bigint) => bigint): RangeSupport {
-  return {
-    offsetType: INTERVAL,
-    compare: (value, { base, offset, isBefore }) => {
-      const { micros } = offset as Interval;
-      refuseNegative(micros < 0n);
-      const end = shift(base as bigint, isBefore ? -micros : micros);
-      const at = value as bigint;
-      return at < end ? -1 : at > end ? 1 : 0;
-    },
-  };
+  return support<bigint, Interval>(INTERVAL, (at, { base, offset, isBefore }) => {
+    const { micros } = offset;
+    refuseNegative(micros < 0n);
+    const end = shift(base, isBefore ? -micros : micros);
+    return at < end ? -1 : at > end ? 1 : 0;
+  });
 }
 
 const compareIntervals = comparatorFor(INTERVAL);
-const INTERVALS: RangeSupport = {
-  offsetType: INTERVAL,
-  compare: (value, { base, offset, isBefore }) => {
-    const distance = offset as Interval;
+const INTERVALS = support<Interval, Interval>(
+  INTERVAL,
+  (value, { base, offset: distance, isBefore }) => {
     refuseNegative(intervalSpan(distance) < 0n);
-    const end = addIntervals(base as Interval, isBefore ? negateInterval(distance) : distance);
+    const end = addIntervals(base, isBefore ? negateInterval(distance) : distance);
     return compareIntervals(value, end);
   },
-};
+);
 
 const INTEGERS = [INT2, INT4, INT8].map(integers);
 const SUPPORTS: Partial<Record<SqlType['name'], readonly RangeSupport[]>> = {
@@ -148,14 +153,9 @@ const SUPPORTS: Partial<Record<SqlType['name'], readonly RangeSupport[]>> = {
   float4: [FLOATS],
   float8: [FLOATS],
   numeric: [NUMERICS],
-  date: [
-    moments(
-      (base, by) => addToTimestamp(timestampOfDate(base as number), by),
-      (value) => timestampOfDate(value as number),
-    ),
-  ],
-  timestamp: [moments((base, by) => addToTimestamp(base as bigint, by))],
-  timestamptz: [moments((base, by, ctx) => addToTimestamptz(base as bigint, by, ctx.timeZone))],
+  date: [moments((base, by) => addToTimestamp(base, by))],
+  timestamp: [moments((base, by) => addToTimestamp(base, by))],
+  timestamptz: [moments((base, by, ctx) => addToTimestamptz(base, by, ctx.timeZone))],
   time: [times((base, by) => base + by)],
   timetz: [
     times((base, by) => {

@@ -13,9 +13,10 @@ import { castOrNone } from '../operators/operators.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import { chooseOverload } from '../resolve-overload.ts';
+import type { ResultOf, ValueOf } from '../signature.ts';
 
 /** The current row's window partition, as a window function sees it. Row indexes start at 0. */
-export interface WindowView {
+export interface WindowView<Args extends readonly unknown[] = readonly Datum[]> {
   /** Index of the current row. */
   readonly row: number;
   /** Number of rows in the partition. Only functions whose reach is `partition` may rely on it. */
@@ -25,7 +26,7 @@ export interface WindowView {
   readonly groupEnd: number;
   readonly groupIndex: number;
   /** Evaluates argument `index` of the call for a row of the partition. */
-  argument(index: number, row: number): Datum;
+  argument<I extends number>(index: I, row: number): Args[I];
   /**
    * Returns the partition index of a row of the frame. `index` counts from 0 at the frame's start, or from -1 at its
    * end. Returns undefined if the frame is too short.
@@ -56,16 +57,31 @@ interface WindowEntry {
 
 const ENTRIES = new Map<string, WindowEntry[]>();
 
-function define(
+type ViewOf<A extends readonly DeclaredType[]> = WindowView<{
+  [I in keyof A]: ValueOf<A[I]> | null;
+}>;
+
+/** Declares a window function that keeps state within a partition. */
+function defineStateful<const A extends readonly DeclaredType[], R extends DeclaredType>(
   name: string,
-  argTypes: readonly DeclaredType[],
-  resultType: DeclaredType,
+  argTypes: A,
+  resultType: R,
   reach: Reach,
-  start: ResolvedWindowFunction['start'],
+  start: () => (view: ViewOf<A>) => ResultOf<R>,
 ): void {
   const entries = ENTRIES.get(name) ?? [];
-  entries.push({ name, argTypes, resultType, reach, start });
+  entries.push({ name, argTypes, resultType, reach, start: start as WindowEntry['start'] });
   ENTRIES.set(name, entries);
+}
+
+function define<const A extends readonly DeclaredType[], R extends DeclaredType>(
+  name: string,
+  argTypes: A,
+  resultType: R,
+  reach: Reach,
+  valueOf: (view: ViewOf<A>) => ResultOf<R>,
+): void {
+  defineStateful(name, argTypes, resultType, reach, () => valueOf);
 }
 
 export function* windowSignatures(): Iterable<Signature> {
@@ -102,57 +118,25 @@ export function resolveWindowFunction(
   };
 }
 
-function always(step: (view: WindowView) => Datum): ResolvedWindowFunction['start'] {
-  return () => step;
-}
-
-define(
-  'row_number',
-  [],
-  INT8,
-  'row',
-  always(({ row }) => BigInt(row + 1)),
+define('row_number', [], INT8, 'row', ({ row }) => BigInt(row + 1));
+define('rank', [], INT8, 'row', ({ groupStart }) => BigInt(groupStart + 1));
+define('dense_rank', [], INT8, 'row', ({ groupIndex }) => BigInt(groupIndex + 1));
+define('percent_rank', [], FLOAT8, 'partition', ({ groupStart, size }) =>
+  size > 1 ? groupStart / (size - 1) : 0,
 );
-define(
-  'rank',
-  [],
-  INT8,
-  'row',
-  always(({ groupStart }) => BigInt(groupStart + 1)),
-);
-define(
-  'dense_rank',
-  [],
-  INT8,
-  'row',
-  always(({ groupIndex }) => BigInt(groupIndex + 1)),
-);
-define(
-  'percent_rank',
-  [],
-  FLOAT8,
-  'partition',
-  always(({ groupStart, size }) => (size > 1 ? groupStart / (size - 1) : 0)),
-);
-define(
-  'cume_dist',
-  [],
-  FLOAT8,
-  'partition',
-  always(({ groupEnd, size }) => groupEnd / size),
-);
+define('cume_dist', [], FLOAT8, 'partition', ({ groupEnd, size }) => groupEnd / size);
 
 /**
  * `ntile` divides the rows as evenly as possible, with larger buckets first. The bucket count comes from the first row
  * whose argument is not NULL.
  */
-define('ntile', [INT4], INT4, 'partition', () => {
+defineStateful('ntile', [INT4], INT4, 'partition', () => {
   let buckets = 0;
   let first = 0;
   return (view) => {
     const { row, size } = view;
     if (buckets === 0) {
-      const wanted = view.argument(0, row) as number | null;
+      const wanted = view.argument(0, row);
       if (wanted === null) return null;
       if (wanted <= 0) {
         const message = 'argument of ntile must be greater than zero';
@@ -182,16 +166,17 @@ function valueAtOffset(view: WindowView, offset: number, hasDefault: boolean): D
 }
 
 function defineOffsetFunction(name: string, sign: 1 | -1): void {
-  const given = (hasDefault: boolean): ResolvedWindowFunction['start'] =>
-    always((view) => {
-      const offset = view.argument(1, view.row) as number | null;
+  const given =
+    (hasDefault: boolean) =>
+    (view: WindowView<readonly [Datum, number | null, ...Datum[]]>): Datum => {
+      const offset = view.argument(1, view.row);
       return offset === null ? null : valueAtOffset(view, offset * sign, hasDefault);
-    });
-  const next = always((view) => valueAtOffset(view, sign, false));
-  define(name, ['anyelement'], 'anyelement', sign < 0 ? 'row' : 'partition', next);
+    };
+  define(name, ['anyelement'], 'anyelement', sign < 0 ? 'row' : 'partition', (view) =>
+    valueAtOffset(view, sign, false),
+  );
   define(name, ['anyelement', INT4], 'anyelement', 'partition', given(false));
-  const types = ['anycompatible', INT4, 'anycompatible'] as const;
-  define(name, types, 'anycompatible', 'partition', given(true));
+  define(name, ['anycompatible', INT4, 'anycompatible'], 'anycompatible', 'partition', given(true));
 }
 
 defineOffsetFunction('lag', -1);
@@ -203,30 +188,12 @@ function valueAt(view: WindowView, index: number): Datum {
 }
 
 const atEnds = ['anyelement'] as const;
-define(
-  'first_value',
-  atEnds,
-  'anyelement',
-  'frame',
-  always((view) => valueAt(view, 0)),
-);
-define(
-  'last_value',
-  atEnds,
-  'anyelement',
-  'frame',
-  always((view) => valueAt(view, -1)),
-);
-define(
-  'nth_value',
-  ['anyelement', INT4],
-  'anyelement',
-  'frame',
-  always((view) => {
-    const place = view.argument(1, view.row) as number | null;
-    if (place === null) return null;
-    if (place > 0) return valueAt(view, place - 1);
-    const message = 'argument of nth_value must be greater than zero';
-    throw new SqlError(SQLSTATE.INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION, message);
-  }),
-);
+define('first_value', atEnds, 'anyelement', 'frame', (view) => valueAt(view, 0));
+define('last_value', atEnds, 'anyelement', 'frame', (view) => valueAt(view, -1));
+define('nth_value', ['anyelement', INT4], 'anyelement', 'frame', (view) => {
+  const place = view.argument(1, view.row);
+  if (place === null) return null;
+  if (place > 0) return valueAt(view, place - 1);
+  const message = 'argument of nth_value must be greater than zero';
+  throw new SqlError(SQLSTATE.INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION, message);
+});

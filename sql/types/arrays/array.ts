@@ -64,6 +64,6 @@ export function tooManyDimensions(count: number): SqlError {
   );
 }
 
-export function mapArray(array: ArrayValue, change: (element: Datum) => Datum): ArrayValue {
+export function mapArray<E>(array: ArrayValue<E>, change: (element: E) => Datum): ArrayValue {
   return { ...array, elements: array.elements.map(change) };
 }

@@ -380,7 +380,7 @@ function currentUtcOffset({ timeZone, transactionMicros }: ReadContext): number 
   return timeZone.offsetAt(Number(floorDiv(transactionMicros, MICROS_PER_SECOND)));
 }
 
-export function timetzOfTimestamptz(micros: bigint, zone: TimeZone, precision = -1): Datum {
+export function timetzOfTimestamptz(micros: bigint, zone: TimeZone, precision = -1): bigint | null {
   if (isInfiniteTimestamp(micros)) return null;
   const offset = zone.offsetAt(Number(floorDiv(micros, MICROS_PER_SECOND)));
   const local = timeOfTimestamp(timestampOfTimestamptz(micros, zone));

@@ -75,7 +75,7 @@ export function lineThrough(points: readonly Point[], code: '22P02' | '22023'): 
   throw new SqlError(code, 'invalid line specification: must be two distinct points');
 }
 
-export function circleAsPolygon(circle: Datum, count: number): Datum {
+export function circleAsPolygon(circle: Datum, count: number): Uint8Array {
   if (shapes.isNear(shapes.circleOf(circle).radius, 0)) {
     throw notSupported('cannot convert circle with radius zero to polygon');
   }

@@ -36,7 +36,7 @@ function ipOf(bytes: Uint8Array, bits: number): IpAddress {
  * Converts the address of a connection endpoint to `inet`, dropping any IPv6 zone ID. Returns NULL if it is not an IP
  * address.
  */
-export function inetOfHost(host: string | undefined): Datum {
+export function inetOfHost(host: string | undefined): Uint8Array | null {
   const ip = parseIp(host?.replace(/%.*/, '') ?? '', false);
   return ip === undefined ? null : packIp(ip);
 }

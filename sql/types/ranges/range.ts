@@ -51,7 +51,7 @@ export function spanOf(datum: Datum): Span | undefined {
 }
 
 /** Returns the range datum for a span. Undefined gives the empty range. */
-export function rangeOf(span: Span | undefined): Datum {
+export function rangeOf(span: Span | undefined): ArrayValue {
   if (span === undefined) return EMPTY;
   const { lower, upper } = span;
   const kind = lower.value === null ? KIND.unbounded : KIND.bounded;
@@ -66,7 +66,7 @@ export function spansOf(type: SqlType, datum: Datum): readonly Span[] {
   return span === undefined ? [] : [span];
 }
 
-export function multirangeOf(spans: readonly Span[]): Datum {
+export function multirangeOf(spans: readonly Span[]): ArrayValue {
   return listArray(spans.map(rangeOf));
 }
 
