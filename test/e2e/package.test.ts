@@ -64,7 +64,10 @@ it('has the compiled program, and neither tests nor sources', () => {
   const compiled =
     /^dist\/(src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/testing\/.*\.d\.c?ts$/;
   const page = 'dist/src/app/console/page/';
-  const others = files.filter((file) => !compiled.test(file) && !file.startsWith(page));
+  const data = /^dist\/(src|sql)\/.*\/data\/[a-z-]+\.json$/;
+  const others = files.filter(
+    (file) => !compiled.test(file) && !data.test(file) && !file.startsWith(page),
+  );
   expect(others.sort()).toEqual([
     'LICENSE',
     'README.md',
