@@ -20,12 +20,8 @@ import type { SqlType } from '../types/sql-type.ts';
 import { requireTypeUsage } from './roles/type-usage.ts';
 import { routinesNamed } from './routines/overloads.ts';
 import type { SchemaEditor } from './schema-change.ts';
-
-/**
- * Limit on the lookups for one binding. It stops an endless loop in which a name that was found is reported as missing
- * again.
- */
-const LOOKUPS_MAX = 10_000;
+import { retryBinding } from '../catalog/binding-retry.ts';
+import { wait } from '../../src/base/steps.ts';
 
 /**
  * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms
@@ -51,14 +47,11 @@ export function* bindInTxn<T>(
   replace?: (found: Descriptor) => Descriptor,
 ): Steps<{ readonly bound: T; readonly types: ReadonlySet<SqlType> }> {
   const names = new NamesInTxn(editor, yield* editor.ports.catalog.roles());
-  for (let lookups = 0; ; lookups++) {
-    try {
-      return { bound: bind(names), types: names.types };
-    } catch (error) {
-      if (!(error instanceof CatalogMiss) || lookups >= LOOKUPS_MAX) throw error;
-      yield* names.lookUp(error, replace);
-    }
-  }
+  const bound = yield* retryBinding(
+    () => wait(bind(names)),
+    (miss) => names.lookUp(miss, replace),
+  );
+  return { bound, types: names.types };
 }
 
 class NamesInTxn implements CatalogNames {

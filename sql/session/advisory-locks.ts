@@ -19,9 +19,12 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import type { AdvisoryHooks, AdvisoryLock } from '../functions/eval-context.ts';
-import type { SessionContext } from './session-context.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { LONG_NAMES } from '../../src/base/kv/kv-advisory-lock.ts';
+import type { SessionOptions } from './session-api.ts';
+import type { Settings } from './settings/settings.ts';
+import type { SharedState } from './shared-state.ts';
+import type { SqlState } from '../errors/sqlstate.ts';
 
 type Scope = 'session' | 'transaction';
 
@@ -37,6 +40,15 @@ interface Taken {
   readonly strength: AdvisoryLockStrength;
 }
 
+interface LockingSession {
+  readonly shared: Pick<SharedState, 'kv' | 'catalogCache'>;
+  readonly options: SessionOptions;
+  readonly settings: Settings;
+  readonly signal: AbortSignal;
+  readonly pin: () => void;
+  warn(sqlState: SqlState, message: string): void;
+}
+
 const MODES: Readonly<Record<AdvisoryLockStrength, string>> = {
   share: 'ShareLock',
   update: 'ExclusiveLock',
@@ -44,7 +56,7 @@ const MODES: Readonly<Record<AdvisoryLockStrength, string>> = {
 
 export class AdvisoryLocks implements AdvisoryHooks {
   readonly group: LockGroup = {};
-  readonly #ctx: SessionContext;
+  readonly #ctx: LockingSession;
   readonly #held = new Map<string, Held>();
   readonly #transactionLocks: Taken[] = [];
   /** Session-level locks taken by the running statement. They are released if the statement restarts. */
@@ -53,7 +65,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
   #answer: { readonly action: string; readonly result: boolean } | undefined;
   #pendingReleases: Promise<unknown> | undefined;
 
-  constructor(ctx: SessionContext) {
+  constructor(ctx: LockingSession) {
     this.#ctx = ctx;
   }
 

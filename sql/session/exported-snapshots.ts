@@ -14,22 +14,14 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { sessionsOfNode } from './peer-sessions.ts';
 import type { SessionContext } from './session-context.ts';
 import { modesOf } from './settings/transaction-modes.ts';
-
-/** A transaction exports one snapshot, however often it calls the function. */
-export interface ExportedSnapshot {
-  /** The node id, the timestamp and a random number, in hexadecimal and separated by hyphens. */
-  readonly id: string;
-  readonly ts: Timestamp;
-  readonly isSerializable: boolean;
-  readonly isReadOnly: boolean;
-}
+import type { ExportedSnapshot } from './known-session.ts';
 
 const ID_PATTERN = /^([0-9A-F]{8})-[0-9A-F]+-[0-9A-F]{16}$/;
 /** How often the exporter's node is asked before it counts as unreachable. */
 const ATTEMPTS_MAX = 6;
 
 export function* exportSnapshot(ctx: SessionContext): Steps<string> {
-  const block = (ctx.block ??= ctx.newBlock(false));
+  const block = ctx.ensureBlock();
   block.isFresh = false;
   if (block.hasSavepoints) {
     const message = 'cannot export a snapshot from a subtransaction';

@@ -21,7 +21,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import { isPassword, parseVerifier, ScramExchange } from './scram.ts';
 import type { Applicant, SessionOptions } from './session-api.ts';
-import type { SharedState } from './session-context.ts';
+import type { SharedState } from './shared-state.ts';
 import { microsOf } from './session-env.ts';
 
 /** Timeout for reading the roles. It is longer than a range takes to elect a new leader after a failure. */

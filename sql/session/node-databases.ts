@@ -14,7 +14,7 @@ import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { AutoStatistics, TableStatistics } from '../catalog/statistics.ts';
 import { newestAnywhere } from '../catalog/txn-catalog.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
-import type { KnownDatabases, SharedState } from './session-context.ts';
+import type { KnownDatabases, SharedState } from './shared-state.ts';
 
 /** Maximum number of database states kept without a session. */
 const IDLE_MAX = 32;

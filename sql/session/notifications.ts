@@ -11,9 +11,10 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { EvaluationWait } from '../exec/evaluation-wait.ts';
 import type { NotificationHooks } from '../functions/eval-context.ts';
 import type { Listener } from './notification-queue.ts';
-import type { Notification } from './session-api.ts';
-import type { SessionContext } from './session-context.ts';
+import type { Notification, SessionOptions } from './session-api.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
+import type { SessionMemory } from './session-memory.ts';
+import type { SharedState } from './shared-state.ts';
 
 /** A channel name must be shorter than this, as in PostgreSQL. */
 const CHANNEL_BYTES = 64;
@@ -30,8 +31,15 @@ type Action =
   | { readonly kind: 'unlisten all' }
   | { readonly kind: 'notify'; readonly notification: Notification };
 
+interface NotifyingSession {
+  readonly shared: Pick<SharedState, 'notifications' | 'catalogCache'>;
+  readonly options: SessionOptions;
+  readonly keptMemory: SessionMemory;
+  ensureBlock(): { isFresh: boolean };
+}
+
 export class Notifications implements Listener, NotificationHooks {
-  readonly #ctx: SessionContext;
+  readonly #ctx: NotifyingSession;
   /**
    * Prefix that identifies this database's channels in the shared queue. It is delimited by NUL, which no channel name
    * contains.
@@ -52,7 +60,7 @@ export class Notifications implements Listener, NotificationHooks {
    */
   #usage: number | undefined;
 
-  constructor(ctx: SessionContext) {
+  constructor(ctx: NotifyingSession) {
     this.#ctx = ctx;
     const { database } = ctx.shared.catalogCache;
     this.#prefix = database === FIRST_DATABASE ? '' : `\0${database}\0`;
@@ -99,8 +107,7 @@ export class Notifications implements Listener, NotificationHooks {
 
   #act(action: Action): void {
     const ctx = this.#ctx;
-    ctx.block ??= ctx.newBlock(false);
-    ctx.block.isFresh = false;
+    ctx.ensureBlock().isFresh = false;
     const bytes = this.#actionBytes + bytesOf(action);
     if (bytes > PENDING_BYTES_MAX) {
       const message = 'too many notifications in one transaction';

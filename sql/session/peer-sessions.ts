@@ -12,7 +12,8 @@ import type { LearnedQuestion } from './conflicts/learned-reads.ts';
 import type { NumbersQuestion, UnusedQuestion } from './sequences/sequence-questions.ts';
 import type { ReleaseQuestion, ReserveQuestion } from './sequences/sequence-reserves.ts';
 import type { SessionEncryption } from './session-api.ts';
-import type { KnownSession, SessionActivity, SharedState } from './session-context.ts';
+import type { KnownSession, SessionActivity } from './known-session.ts';
+import type { SharedState } from './shared-state.ts';
 import type { StatementStatsFilter } from './stats/statement-stats.ts';
 
 /** A session as reported by its node. */

@@ -17,7 +17,6 @@ import type {
   SequenceHooks,
   Offloader,
 } from '../functions/eval-context.ts';
-import { SeededRandom } from '../functions/math/seeded-random.ts';
 import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type {
   DateOrder,
@@ -50,7 +49,6 @@ import type { QueryingWork } from '../functions/eval-context.ts';
 import { requireExecutePrivilege } from './statements/privilege-checks.ts';
 import { areIdentical } from '../types/identity.ts';
 import { databaseWithOid } from '../catalog/roles/databases.ts';
-import { CtidNumbers } from './ctid-numbers.ts';
 import { exportSnapshot } from './exported-snapshots.ts';
 
 const COMPUTED_MAX = 1000;
@@ -167,7 +165,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   seedRandom(seed: number): void {
-    this.#ctx.random = new SeededRandom(seed);
+    this.#ctx.seedRandom(seed);
   }
 
   randomBytes(count: number): Uint8Array {
@@ -326,7 +324,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   transactionNumber(): bigint {
-    const block = (this.#ctx.block ??= this.#ctx.newBlock(false));
+    const block = this.#ctx.ensureBlock();
     block.isFresh = false;
     return (block.number ??= this.#ctx.shared.kv.uniqueInt());
   }
@@ -341,7 +339,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get ctids(): CtidHooks {
-    return (this.#ctx.ctids ??= new CtidNumbers(this.#ctx.keptMemory, this.#env.random));
+    return this.#ctx.ctids();
   }
 
   signalBackend(pid: number, signal: BackendSignal): boolean {
@@ -355,8 +353,7 @@ export class SessionEvalContext implements EvalContext {
 
   changeSetting(name: string, value: string | null, isLocal: boolean): string {
     // Open a transaction, so that a later failure in the statement undoes the change and a local setting ends with it.
-    this.#ctx.block ??= this.#ctx.newBlock(false);
-    this.#ctx.block.isFresh = false;
+    this.#ctx.ensureBlock().isFresh = false;
     changeSetting(this.#ctx, name, value ?? undefined, isLocal);
     return this.#ctx.settings.show(name);
   }

@@ -12,7 +12,7 @@ import { terminated } from './backend-signals.ts';
 import { FirstRuns } from './conflicts/first-runs.ts';
 import { LearnedReads } from './conflicts/learned-reads.ts';
 import { LearnedReadsStore } from './conflicts/learned-reads-store.ts';
-import { Fingerprints } from './conflicts/statement-advisor.ts';
+import { Fingerprints } from './conflicts/fingerprints.ts';
 import { admit, applicantOf, databaseFor, knownRoles } from './login.ts';
 import { NotificationQueue } from './notification-queue.ts';
 import { initialSettings } from '../schema/roles/role-settings.ts';
@@ -38,12 +38,12 @@ import type {
   SessionFactory,
   SessionOptions,
 } from './session-api.ts';
-import type { KnownSession, SharedState } from './session-context.ts';
-import { SessionContext } from './session-context.ts';
+import type { KnownSession } from './known-session.ts';
+import type { SharedState } from './shared-state.ts';
 import type { SessionEnv } from './session-env.ts';
 import { QuorateSession } from './session.ts';
 import { StatementCache } from './run/statement-cache.ts';
-import { SystemCatalogs } from './system-rows.ts';
+import { SystemCatalogs } from './system-catalogs.ts';
 import type { StatementPlanner } from '../plan/statement-planner.ts';
 import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
 import { AutoAnalyze } from '../statistics/auto-analyze.ts';
@@ -59,6 +59,7 @@ import { CacheMemory } from './run/cache-memory.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
 import { NO_SESSION } from './no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
+import { SessionState } from './session-state.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -196,7 +197,7 @@ export class SqlSessionFactory implements SessionFactory {
     const role = admit(this.#shared, roles, options, database);
     const shared = this.#databases.stateOf(database.oid);
     shared.catalogCache.put(roles);
-    const ctx = new SessionContext(shared, options, this.#options.serverSettings);
+    const ctx = new SessionState(shared, options, this.#options.serverSettings);
     const ofRole = initialSettings(roles, role?.oid ?? 0);
     ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
     const session = new QuorateSession(ctx);

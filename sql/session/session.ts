@@ -36,7 +36,7 @@ import {
   requirePortal,
   prepareStatement,
 } from './run/extended-protocol.ts';
-import { descriptionOf } from './run/prepared-statement.ts';
+import { descriptionOf, StatementRunner } from './statements/statement-runner.ts';
 import type {
   BoundStatement,
   Notification,
@@ -50,10 +50,9 @@ import type {
   UpcomingStatement,
 } from './session-api.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import type { SessionActivity, SessionContext } from './session-context.ts';
+import type { SessionActivity } from './known-session.ts';
 import type { SequenceState } from './sequences/sequence-state.ts';
 import type { SessionTimer } from './session-env.ts';
-import { StatementRunner } from './statements/statement-runner.ts';
 import type { Job, RunMode } from './run/job.ts';
 import { unitAt } from './run/statement-retry.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
@@ -62,8 +61,8 @@ import { BlockStatement } from './conflicts/block-statement.ts';
 import type { StatementSource } from './conflicts/block-log.ts';
 import { sourceOf } from './conflicts/block-log.ts';
 import { Replayer } from './conflicts/replay.ts';
-import { explainConflict } from './conflicts/conflict-message.ts';
-import { cacheConflictTable, isSerializationFailure } from './conflicts/conflict-site.ts';
+import { explainConflict, cacheConflictTable } from './conflicts/conflict-message.ts';
+import { isSerializationFailure } from './conflicts/conflict-site.ts';
 import { recordConflict } from './stats/record-conflict.ts';
 import { attachAdvisor } from './conflicts/statement-advisor.ts';
 import { Yielder } from '../exec/operator.ts';
@@ -71,12 +70,13 @@ import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
 import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
+import type { SessionState } from './session-state.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
 export class QuorateSession implements Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
-  readonly #ctx: SessionContext;
+  readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
   readonly #points: PointRunner;
   readonly #pipelined: PipelinedPoints;
@@ -87,7 +87,7 @@ export class QuorateSession implements Session {
   /** The statement timeout of a single-row route. It keeps running if the statement starts over on another route. */
   #pointTimer: SessionTimer | undefined;
 
-  constructor(ctx: SessionContext) {
+  constructor(ctx: SessionState) {
     this.#ctx = ctx;
     this.#runner = new StatementRunner(ctx);
     ctx.runner = new RoutineRunner(ctx, this.#runner);
@@ -143,8 +143,8 @@ export class QuorateSession implements Session {
   }
 
   simpleQuery(text: string, sink: ResultSink): MaybePromise<void> {
-    this.#ctx.sink = sink;
-    this.#ctx.query = text;
+    this.#ctx.clientSink = sink;
+    this.#ctx.clientQuery = text;
     this.#ctx.prepared.delete('');
     this.#ctx.time.answered();
     this.#ctx.time.received();
@@ -200,10 +200,10 @@ export class QuorateSession implements Session {
     isLastBeforeSync: boolean,
     sink: ResultSink,
   ): MaybePromise<void> {
-    this.#ctx.sink = sink;
+    this.#ctx.clientSink = sink;
     this.#ctx.time.received();
     const found = requirePortal(this.#ctx, portal);
-    this.#ctx.query = found.prepared.text;
+    this.#ctx.clientQuery = found.prepared.text;
     const call = this.#points.callOf(found, isLastBeforeSync, maxRows);
     if (call === undefined) {
       return this.#enter(this.#execute(found, maxRows, isLastBeforeSync, sink));

@@ -9,18 +9,18 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvMark, SessionTxn, SetAside } from '../../src/base/kv/kv-client.ts';
+import type { SessionTxn, SetAside } from '../../src/base/kv/kv-client.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { DeferredMark, DeferredPorts } from '../exec/constraints/deferred-constraints.ts';
+import type { DeferredPorts } from '../exec/constraints/deferred-constraints.ts';
 import { DeferredConstraints } from '../exec/constraints/deferred-constraints.ts';
-import type { CatalogMark, TxnCatalog } from '../catalog/txn-catalog.ts';
+import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
 import type { BlockLog } from './conflicts/block-log.ts';
 import type { StatementAdvisor } from './conflicts/statement-advisor.ts';
 import type { Notifications } from './notifications.ts';
 import type { SessionPortals } from './session-portals.ts';
-import type { ReportedTransaction } from './session-context.ts';
+import type { ReportedTransaction, ExportedSnapshot, TableLock } from './known-session.ts';
 import type { Settings, SettingsMark } from './settings/settings.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
 import type { TransactionModes } from '../parser/ast/ast-statement.ts';
@@ -28,50 +28,8 @@ import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from './session-memory.ts';
 import { bytesSince } from './settings/settings.ts';
-import type { ExportedSnapshot } from './exported-snapshots.ts';
-
-interface SavepointRecord extends BlockMark {
-  readonly name: string;
-  readonly mark: KvMark;
-  readonly bytes: number;
-}
-
-/** The state of a transaction block that a rollback restores, apart from its reads and writes. */
-interface BlockMark {
-  readonly settings: SettingsMark;
-  readonly isReadOnly: boolean;
-  readonly catalog: CatalogMark;
-  /** Number of advisory locks taken before the mark. */
-  readonly advisoryCount: number;
-  readonly deferred: DeferredMark;
-  /** Number of cursors declared before the mark. */
-  readonly portalCount: number;
-  /** Number of LISTEN, UNLISTEN and NOTIFY actions queued before the mark. */
-  readonly notificationCount: number;
-  readonly tableLocks: readonly TableLock[];
-}
-
-/** The state of a transaction block before its first query, to which a replay returns. */
-export interface BlockStart {
-  readonly settings: SettingsMark;
-  readonly customCount: number;
-  readonly isExplicit: boolean;
-  readonly isReadOnly: boolean;
-  readonly savepoints: readonly SavepointRecord[];
-}
-
-/** Returns the start of the implicit block that the next statement may begin. */
-export function startOutsideBlock(settings: Settings): BlockStart {
-  const isReadOnly = settings.config.isDefaultReadOnly;
-  const { customCount } = settings;
-  return { settings: settings.mark(), customCount, isExplicit: false, isReadOnly, savepoints: [] };
-}
-
-export interface TableLock {
-  readonly tableId: number;
-  /** PostgreSQL's name for the lock mode, such as `ShareLock`. */
-  readonly mode: string;
-}
+import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
+import { startOutsideBlock } from './block-marks.ts';
 
 const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;

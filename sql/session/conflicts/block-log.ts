@@ -8,7 +8,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import type { Portal } from '../run/portal.ts';
 import type { SequenceMark } from '../sequences/sequence-state.ts';
 import type { SessionMemory } from '../session-memory.ts';
-import type { BlockStart } from '../transaction-block.ts';
+import type { BlockStart } from '../block-marks.ts';
 import type { BlockStatement } from './block-statement.ts';
 import type { Draw } from './drawn-values.ts';
 import type { Response } from './response.ts';

@@ -4,17 +4,28 @@
  */
 import type { TxnStatement } from '../../../src/base/kv/kv-client.ts';
 import type { CurrentUser } from '../session-user.ts';
-import type { StatementAdvisor } from './statement-advisor.ts';
+import type { ReadAdvisor } from '../../../src/base/kv/read-advisor.ts';
 
 /** Longer texts are cut, because the read set keeps the statement until the transaction ends. */
 const TEXT_MAX = 1024;
+
+/** Implemented by `StatementAdvisor`. */
+export interface PlanAwareAdvisor extends ReadAdvisor {
+  /**
+   * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
+   * remaining reads never wait, and nothing is learned from them.
+   */
+  exempt(): void;
+  /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */
+  noteEffects(): void;
+}
 
 export class BlockStatement {
   readonly text: string;
   /** The role that the client acted as when the statement began. */
   readonly user: CurrentUser;
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
-  advisor: StatementAdvisor | undefined;
+  advisor: PlanAwareAdvisor | undefined;
   upcomingLocks: TxnStatement['upcomingLocks'];
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */

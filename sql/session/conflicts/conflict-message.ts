@@ -12,7 +12,7 @@ import {
   spanCovers,
 } from '../../../src/base/span.ts';
 import { CATALOG_SPAN, ROW_END, indexPrefix, tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { ReadConflict, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { ReadConflict, SchemaMismatch, KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
@@ -23,8 +23,10 @@ import { compileKeyDecoder, keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { BlockStatement } from './block-statement.ts';
-import { cachedTable, conflictTableId, readerOf } from './conflict-site.ts';
+import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { newestIn } from '../../catalog/txn-catalog.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;
@@ -47,7 +49,7 @@ interface Explanation {
 
 export function explainConflict(ctx: SessionContext, failure: SqlError): SqlError {
   const { cause } = failure;
-  const table = cachedTable(ctx, conflictTableId(failure));
+  const table = cachedTable(ctx.shared, conflictTableId(failure));
   const reader = readerOf(failure);
   let explanation: Explanation;
   if (cause instanceof ReadConflict) explanation = explanationOf(ctx, cause, reader);
@@ -82,7 +84,7 @@ function explanationOf(
   if (key === undefined) return unknownRead(ctx, tableIds);
   const id = tableIdOf(key);
   if (id === undefined) return outsideTables(ctx, key);
-  const table = cachedTable(ctx, id);
+  const table = cachedTable(ctx.shared, id);
   const name = tableName(ctx, id);
   const index =
     table &&
@@ -139,7 +141,7 @@ function hasHiddenKey({ columns }: TableDescriptor, index: IndexDescriptor): boo
 }
 
 function tableName(ctx: SessionContext, id: number): string {
-  const table = cachedTable(ctx, id);
+  const table = cachedTable(ctx.shared, id);
   return table === undefined ? `the table with OID ${id}` : `table "${table.name}"`;
 }
 
@@ -178,4 +180,20 @@ function visibleKey(
     return keyText(table, { columns: index.columns, types, values }, { ...format, userPrivileges });
   });
   return texts.includes(undefined) ? undefined : texts[0];
+}
+
+/**
+ * Loads the table of a conflict into the node's cache, so that it can be named. A block that changes the schema reads
+ * descriptors without caching them. If the catalog is unavailable, the table stays unnamed.
+ */
+export function* cacheConflictTable(ctx: SessionContext, error: unknown): Steps<void> {
+  const { kv, catalogCache } = ctx.shared;
+  const id = isSerializationFailure(error) ? conflictTableId(error) : undefined;
+  if (id === undefined || catalogCache.byId(id) !== undefined) return;
+  try {
+    const descriptor = yield* newestIn(kv, catalogCache, id, ctx.signal);
+    if (descriptor !== undefined) catalogCache.put(descriptor);
+  } catch (failure) {
+    if (!(failure instanceof KvError)) throw failure;
+  }
 }

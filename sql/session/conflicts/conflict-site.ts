@@ -2,15 +2,13 @@
  * Works out which statement and which table a serialization conflict concerns. The error message
  * (conflict-message.ts) and `pg_stat_conflicts` both report this.
  */
-import type { Steps } from '../../../src/base/steps.ts';
 import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { KvError, ReadConflict, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { ReadConflict, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { newestIn } from '../../catalog/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { SessionContext } from '../session-context.ts';
 import { BlockStatement } from './block-statement.ts';
+import type { SharedState } from '../shared-state.ts';
 
 export function isSerializationFailure(error: unknown): error is SqlError {
   return error instanceof SqlError && error.sqlState === SQLSTATE.SERIALIZATION_FAILURE;
@@ -38,25 +36,9 @@ export function conflictTableId(error: unknown): number | undefined {
 }
 
 export function cachedTable(
-  { shared }: SessionContext,
+  { catalogCache }: Pick<SharedState, 'catalogCache'>,
   id: number | undefined,
 ): TableDescriptor | undefined {
-  const found = id === undefined ? undefined : shared.catalogCache.byId(id);
+  const found = id === undefined ? undefined : catalogCache.byId(id);
   return found?.kind === 'table' ? found : undefined;
-}
-
-/**
- * Loads the table of a conflict into the node's cache, so that it can be named. A block that changes the schema reads
- * descriptors without caching them. If the catalog is unavailable, the table stays unnamed.
- */
-export function* cacheConflictTable(ctx: SessionContext, error: unknown): Steps<void> {
-  const { kv, catalogCache } = ctx.shared;
-  const id = isSerializationFailure(error) ? conflictTableId(error) : undefined;
-  if (id === undefined || catalogCache.byId(id) !== undefined) return;
-  try {
-    const descriptor = yield* newestIn(kv, catalogCache, id, ctx.signal);
-    if (descriptor !== undefined) catalogCache.put(descriptor);
-  } catch (failure) {
-    if (!(failure instanceof KvError)) throw failure;
-  }
 }

@@ -29,6 +29,7 @@ import { ReplayStopped, noteReplayFailure } from './replay-failure.ts';
 import { hasSameContents } from './response.ts';
 import { INTERRUPTED } from './statement-recorder.ts';
 import type { Runner } from '../statements/runner.ts';
+import type { BlockReplayer } from './block-replayer.ts';
 
 /**
  * Limits on all replays of one block together. The time is checked between statements. A block that has
@@ -44,7 +45,7 @@ type ReplayRunner = Pick<Runner, 'run' | 'describe'>;
 
 type ParsedTexts = Map<string, readonly ParsedStatement[]>;
 
-export class Replayer {
+export class Replayer implements BlockReplayer {
   /** The automatic retry that covers the running statement. A retry needs no comparison, so it is preferred. */
   unit: RetryUnit | undefined;
   /** True while the running statement is the only one of its message with results, so that they can be discarded. */
@@ -59,11 +60,6 @@ export class Replayer {
     this.#runner = runner;
   }
 
-  /**
-   * Decides whether to answer the failure of a statement or a commit with `replay`. If so, it ends the statement's
-   * recording and discards its partial results. `ending` is the portal that will not be resumed: the statement's own,
-   * or all of them at a commit.
-   */
   accepts(error: unknown, ending: Portal | 'all' | undefined): error is KvError {
     const { block, recorder, settings, sink, signal } = this.#ctx;
     if (block === undefined || !isStaleSnapshot(error) || signal.aborted) return false;
@@ -81,10 +77,6 @@ export class Replayer {
     return true;
   }
 
-  /**
-   * Decides whether to replay the block although the running statement could go on at the old snapshot. It would read
-   * outdated rows there, and a block that writes could then no longer commit. If this returns true, `accepts` does too.
-   */
   acceptsOffer(conflict: KvError): boolean {
     const { block, recorder, settings } = this.#ctx;
     const log = block?.log;
@@ -113,10 +105,6 @@ export class Replayer {
     return undefined;
   }
 
-  /**
-   * Replays the block after `accepts` has returned true. Unless a replay matches, throws `conflict`, or
-   * keeps the old run if the conflict was only offered.
-   */
   *replay(conflict: KvError): Steps<void> {
     const { shared, signal } = this.#ctx;
     const { clock, counters } = shared.env;
@@ -152,12 +140,12 @@ export class Replayer {
   /** Runs the logged statements once. If it throws, the session is in the same state as before. */
   *#attempt(block: TransactionBlock, log: BlockLog, deadlineMs: number): Steps<void> {
     const ctx = this.#ctx;
-    const { sink, query, sequences, settings, time } = ctx;
+    const { recorder, sequences, settings, time } = ctx;
     const { statementMs } = time;
     const drawn: LoggedStatement['draws'][] = [];
     const ofTxn = yield* wait(block.txn.beginReplay());
     // The client must not be told about the settings that are rolled back and then set again.
-    ctx.sink = undefined;
+    const unmute = recorder.mute();
     const parts = [
       ofTxn,
       block.beginReplay(log.start, settings),
@@ -182,8 +170,7 @@ export class Replayer {
         if (isMatch || ctx.block !== block) part.keep();
         else part.undo();
       }
-      ctx.sink = sink;
-      ctx.query = query;
+      unmute();
       time.statementMs = statementMs;
     }
   }
@@ -201,7 +188,6 @@ export class Replayer {
     texts.clear();
     texts.set(source.text, statements);
     const parsed = must(statements.find(({ start }) => start === (source.start ?? start)));
-    ctx.query = source.text;
     ctx.time.statementMs = logged.statementMs;
     block.txn.beginStatement(source.statement);
     const sink = ctx.recorder.beginReplay(log, logged);

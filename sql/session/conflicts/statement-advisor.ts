@@ -7,55 +7,38 @@
  */
 import type {
   ConflictRole,
-  ReadAdvisor,
   ReadOutcome,
   ReservationAdvice,
 } from '../../../src/base/kv/read-advisor.ts';
 import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import { md5Hex } from '../../functions/crypto/md5.ts';
-import { liftLiterals } from '../../parser/literals.ts';
-import { shapeOf } from '../../parser/statement-shape.ts';
-import { LruCache } from '../lru-cache.ts';
-import type { SessionContext } from '../session-context.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
-import type { BlockStatement } from './block-statement.ts';
+import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
+import type { BlockReplayer } from './block-replayer.ts';
+import type { ConflictRecords } from '../stats/record-conflict.ts';
+import type { Fingerprint } from './fingerprints.ts';
+import type { RunningSession } from './first-runs.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { SharedState } from '../shared-state.ts';
 
 /** Later statements of a block take no reservations, which bounds the texts that it keeps. */
 const STATEMENTS_MAX = 256;
 /** A longer statement is identified by its first `HEAD_LENGTH` characters. */
 const TEXT_MAX = 8192;
 const HEAD_LENGTH = 32;
-const KNOWN_TEXTS_MAX = 512;
 
-const LOCKING = /(?:^|\0)(?:insert|update|delete|merge|share)(?:\0|$)/;
-
-interface Fingerprint {
-  readonly id: string;
-  /** True if the statement writes or has a locking clause. Row locks then make its executions queue. */
-  readonly isLocking: boolean;
-}
-
-/** Caches the fingerprints of statement texts, for all sessions of a node. */
-export class Fingerprints {
-  readonly #known = new LruCache<string, Fingerprint>(KNOWN_TEXTS_MAX);
-
-  of(written: string): Fingerprint {
-    let known = this.#known.get(written);
-    if (known !== undefined) return known;
-    const text = liftLiterals(written)?.text ?? written;
-    known = this.#known.get(text);
-    if (known !== undefined) return known;
-    // Parameters count as constants, and a list of values or rows as one of them, whatever its length.
-    const words = shapeOf(text)
-      .words.replaceAll(/\$\d+/g, '?')
-      .replaceAll(/\?(?:\0,\0\?)+/g, '?')
-      .replaceAll(/(\0\([^()]*\))(?:\0,\1)+/g, '$1');
-    const id = md5Hex(Buffer.from(words, 'utf8')).slice(0, 10);
-    const fingerprint = { id, isLocking: LOCKING.test(words) };
-    this.#known.set(text, fingerprint);
-    return fingerprint;
-  }
+interface AdvisedSession extends RunningSession {
+  readonly shared: ConflictRecords &
+    Pick<SharedState, 'learnedReads' | 'firstRuns' | 'fingerprints'>;
+  readonly settings: Settings;
+  readonly block:
+    | {
+        readonly isExplicit: boolean;
+        readonly isReadOnly: boolean;
+        lastAdvisor: StatementAdvisor | undefined;
+      }
+    | undefined;
+  readonly replayer: Pick<BlockReplayer, 'acceptsOffer'> | undefined;
 }
 
 /**
@@ -63,7 +46,7 @@ export class Fingerprints {
  * in it.
  */
 export function attachAdvisor(
-  ctx: SessionContext,
+  ctx: AdvisedSession,
   statement: BlockStatement,
   { dataStatement }: StatementTraits,
   source: string,
@@ -88,10 +71,10 @@ function headOf(text: string): string {
   return text.slice(0, HEAD_LENGTH).replaceAll(/[^a-z_]/gi, ' ');
 }
 
-export class StatementAdvisor implements ReadAdvisor {
+export class StatementAdvisor implements PlanAwareAdvisor {
   /** The number of the statement among the data statements of its block, from 1. */
   readonly position: number;
-  readonly #ctx: SessionContext;
+  readonly #ctx: AdvisedSession;
   readonly #statement: BlockStatement;
   readonly #text: string;
   readonly #previous: StatementAdvisor | undefined;
@@ -101,7 +84,7 @@ export class StatementAdvisor implements ReadAdvisor {
   #hasEffects = false;
 
   constructor(
-    ctx: SessionContext,
+    ctx: AdvisedSession,
     statement: BlockStatement,
     text: string,
     previous: StatementAdvisor | undefined,
@@ -113,15 +96,10 @@ export class StatementAdvisor implements ReadAdvisor {
     this.#previous = previous;
   }
 
-  /**
-   * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
-   * remaining reads never wait, and nothing is learned from them.
-   */
   exempt(): void {
     this.#isExempt = true;
   }
 
-  /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */
   noteEffects(): void {
     this.#hasEffects = true;
   }
@@ -164,7 +142,7 @@ export class StatementAdvisor implements ReadAdvisor {
 
   noteWait(tableId: number): void {
     this.#ctx.shared.learnedReads.noteContention(tableId);
-    recordReservationWait(this.#ctx, this.#statement, tableId);
+    recordReservationWait(this.#ctx.shared, this.#statement, tableId);
   }
 
   noteEnd(tableId: number, outcome: ReadOutcome | undefined): void {

@@ -14,18 +14,32 @@ import { rowBytes } from '../../types/datum-size.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
-import { startOutsideBlock } from '../transaction-block.ts';
+import { startOutsideBlock } from '../block-marks.ts';
 import type { LoggedStatement, StatementSource } from './block-log.ts';
 import { BlockLog, TOO_LARGE } from './block-log.ts';
 import { DrawnValues } from './drawn-values.ts';
 import { ReplayStopped } from './replay-failure.ts';
 import { Response } from './response.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
+import type { MessageTime } from '../message-time.ts';
+import type { SequenceState } from '../sequences/sequence-state.ts';
+import type { SessionMemory } from '../session-memory.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { TransactionBlock } from '../transaction-block.ts';
 
 /** Estimated memory of a logged statement and of a drawn value, without their contents. */
 const STATEMENT_BYTES = 400;
 const DRAW_BYTES = 80;
+
+interface RecordedSession {
+  readonly block: TransactionBlock | undefined;
+  readonly settings: Settings;
+  readonly sequences: Pick<SequenceState, 'mark'>;
+  readonly keptMemory: SessionMemory;
+  readonly time: MessageTime;
+  readonly signal: AbortSignal;
+  readonly recorder: Pick<StatementRecorder, 'forbidReplay'>;
+}
 
 /** One run of a statement. It passes the response on to `client`, which is undefined during a replay. */
 class Recording implements ResultSink {
@@ -35,10 +49,10 @@ class Recording implements ResultSink {
   drawBytes = 0;
   /** False once the block has turned out not to be replayable. The response is then only passed on. */
   isOn = true;
-  readonly #ctx: SessionContext;
+  readonly #ctx: RecordedSession;
   readonly #bytesMax: number;
 
-  constructor(ctx: SessionContext, client: ResultSink | undefined, bytesMax: number) {
+  constructor(ctx: RecordedSession, client: ResultSink | undefined, bytesMax: number) {
     this.#ctx = ctx;
     this.client = client;
     this.#bytesMax = bytesMax;
@@ -130,19 +144,37 @@ class Recording implements ResultSink {
 }
 
 export class StatementRecorder {
-  readonly #ctx: SessionContext;
+  readonly #ctx: RecordedSession;
   #recording: Recording | undefined;
   #log: BlockLog | undefined;
   /** True if the recorded statement began outside a block. The implicit block that it begins takes over its log. */
   #isBeforeBlock = false;
+  #isMuted = false;
+  #replayedText: string | undefined;
 
-  constructor(ctx: SessionContext) {
+  constructor(ctx: RecordedSession) {
     this.#ctx = ctx;
   }
 
   /** What the running statement has sent so far. */
   get response(): Response | undefined {
     return this.#recording?.response;
+  }
+
+  /** The text of the statement that is being replayed. */
+  get replayedText(): string | undefined {
+    return this.#replayedText;
+  }
+
+  /** Returns the sink that the session must use instead of the client's, or undefined if it must send nothing. */
+  sinkInPlaceOf(client: ResultSink | undefined): ResultSink | undefined {
+    return this.#recording ?? (this.#isMuted ? undefined : client);
+  }
+
+  /** Withholds all output from the client, until the returned function is called. */
+  mute(): () => void {
+    this.#isMuted = true;
+    return () => (this.#isMuted = false);
   }
 
   get isReplaying(): boolean {
@@ -175,19 +207,21 @@ export class StatementRecorder {
     if (log.refusal !== undefined) return sink;
     this.#log = log;
     this.#isBeforeBlock = this.#ctx.block === undefined;
-    return (this.#ctx.sink = this.#recording = new Recording(this.#ctx, sink, log.bytesLeft));
+    return (this.#recording = new Recording(this.#ctx, sink, log.bytesLeft));
   }
 
   /** Starts the replay of a logged statement, and returns the sink that it must use. The caller must then call `endReplay`. */
-  beginReplay(log: BlockLog, { response, draws }: LoggedStatement): ResultSink {
+  beginReplay(log: BlockLog, { source, response, draws }: LoggedStatement): ResultSink {
+    this.#replayedText = source.text;
     const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
     const recording = new Recording(this.#ctx, undefined, bytesMax);
     if (draws !== undefined) recording.draws = new DrawnValues(draws);
-    return (this.#ctx.sink = this.#recording = recording);
+    return (this.#recording = recording);
   }
 
   /** Returns the values that the replayed statement drew. The log is charged for those that it drew in addition. */
   endReplay(log: BlockLog, logged: LoggedStatement): LoggedStatement['draws'] {
+    this.#replayedText = undefined;
     const draws = this.stop()?.draws?.list;
     const more = DRAW_BYTES * ((draws?.length ?? 0) - (logged.draws?.length ?? 0));
     if (more > 0) log.charge(more, more);
@@ -200,7 +234,6 @@ export class StatementRecorder {
     if (recording === undefined) return undefined;
     const { block } = this.#ctx;
     if (block !== undefined && this.#isBeforeBlock) block.log ??= this.#log;
-    this.#ctx.sink = recording.client;
     this.#recording = this.#log = undefined;
     return recording.isOn ? recording : undefined;
   }

@@ -10,7 +10,6 @@ import { BindContext } from '../../binder/bind-context.ts';
 import { ParameterTypes } from '../../binder/parameters.ts';
 import { bindQuery } from '../../binder/queries/query.ts';
 import type { Variables } from '../../binder/variables.ts';
-import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { CatalogMark } from '../../catalog/txn-catalog.ts';
 import { checkerOf } from '../../compile/row-expressions.ts';
 import { internalError, notSupported } from '../../errors/sql-error.ts';
@@ -23,11 +22,15 @@ import { plannedOf } from '../../parser/planned-statement.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { StatementNames } from '../table-lookup.ts';
+import { PlanDependencies } from '../run/plan-dependencies.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 
 interface Basis {
   readonly searchPath: readonly string[];
-  readonly madeWith: readonly Descriptor[];
+  /** The permanent objects that the binding depends on. `temporary` covers the others. */
+  readonly dependencies: PlanDependencies;
+  /** False if the binding depends on no object at all, permanent or temporary. */
+  readonly usesObjects: boolean;
   /** False if a name needed the stored catalog. A function of an extension does, although it has no descriptor. */
   readonly areNamesBuiltIn: boolean;
   /**
@@ -37,12 +40,6 @@ interface Basis {
   readonly temporary: { readonly processId: number; readonly version: number } | undefined;
   /** The state of the transaction's catalog, if the binding is private to that transaction. */
   readonly mark: CatalogMark | undefined;
-  /** Version of the table statistics. A plan is rebuilt when they change. */
-  readonly statisticsVersion: number | undefined;
-  /** `CatalogCache.overloadedNames` at bind time. A new overload may change how a call resolves. */
-  readonly overloadedNames: readonly string[];
-  /** Generation of the catalog cache at which the binding was last found valid. */
-  generation: number | undefined;
 }
 
 interface Within {
@@ -64,7 +61,7 @@ export function* bindCacheable<T>(
     const parts = { text, catalog, parameters, evalContext, bindQuery, checkerOf, variables };
     return use(new BindContext({ ...parts, privileges: catalog, isInlining: false }));
   });
-  return { value, basis: basisOf(ctx, names, []) };
+  return { value, basis: basisOf(ctx, names) };
 }
 
 /**
@@ -93,40 +90,40 @@ export function* planCacheable(
       planner.plan({ ...request, catalog, evalContext, privileges: isRun ? catalog : undefined }),
     ),
   );
-  return { value: plan, basis: basisOf(ctx, names, [...plan.tables, ...plan.views]) };
+  return { value: plan, basis: basisOf(ctx, names, plan) };
 }
 
-function basisOf(ctx: SessionContext, names: StatementNames, read: readonly Descriptor[]): Basis {
+function basisOf(ctx: SessionContext, names: StatementNames, plan?: Plan): Basis {
   const catalog = ctx.block?.catalog;
   const { isInUse, version } = ctx.temporary;
-  const madeWith = [...read, ...names.others];
+  const madeWith = [...(plan?.tables ?? []), ...(plan?.views ?? []), ...names.others];
+  const permanent = madeWith.filter(({ id }) => !isTemporaryId(id));
+  const usesObjects = madeWith.length > 0;
   return {
     // If a name may already resolve differently, store a new empty path. It matches no session, so the binding is not
     // reused.
-    searchPath: names.isCurrent || madeWith.length === 0 ? ctx.settings.config.searchPath : [],
-    madeWith,
+    searchPath: names.isCurrent || !usesObjects ? ctx.settings.config.searchPath : [],
+    dependencies: new PlanDependencies(ctx.shared.catalogCache, permanent, plan),
+    usesObjects,
     areNamesBuiltIn: names.areBuiltIn,
     temporary: isInUse ? { processId: ctx.options.processId, version } : undefined,
     mark: catalog?.isPrivate === true ? catalog.mark() : undefined,
-    statisticsVersion: read.length === 0 ? undefined : ctx.shared.catalogCache.statisticsVersion,
-    overloadedNames: ctx.shared.catalogCache.overloadedNames,
-    generation: undefined,
   };
 }
 
 /** Whether the binding names only built-in objects. */
 export function isBuiltIn({ basis }: CachedBinding<unknown>): boolean {
-  const { madeWith, areNamesBuiltIn } = basis as Basis;
-  return areNamesBuiltIn && madeWith.length === 0;
+  const { usesObjects, areNamesBuiltIn } = basis as Basis;
+  return areNamesBuiltIn && !usesObjects;
 }
 
 export function isBindingValid(ctx: SessionContext, held: CachedBinding<unknown>): boolean {
   const { settings, block, shared, temporary } = ctx;
   const basis = held.basis as Basis;
-  const { madeWith, mark, statisticsVersion } = basis;
+  const { dependencies, usesObjects, mark } = basis;
   if (basis.searchPath !== settings.config.searchPath) return false;
-  if (basis.overloadedNames !== shared.catalogCache.overloadedNames) return false;
-  if (madeWith.length === 0) return true;
+  if (!dependencies.hasSameOverloads(shared.catalogCache)) return false;
+  if (!usesObjects) return true;
   const isSameTemporary =
     basis.temporary === undefined
       ? !temporary.isInUse
@@ -137,12 +134,5 @@ export function isBindingValid(ctx: SessionContext, held: CachedBinding<unknown>
     const { changes, dropped } = block.catalog.mark();
     return mark?.changes === changes && mark.dropped === dropped;
   }
-  const { catalogCache: cache } = shared;
-  if (basis.generation === cache.generation) return true;
-  const isNewest =
-    mark === undefined &&
-    (statisticsVersion ?? cache.statisticsVersion) === cache.statisticsVersion &&
-    madeWith.every(({ id, version }) => isTemporaryId(id) || cache.byId(id)?.version === version);
-  if (isNewest) basis.generation = cache.generation;
-  return isNewest;
+  return mark === undefined && dependencies.areCurrentIn(shared.catalogCache);
 }

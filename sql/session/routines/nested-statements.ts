@@ -16,7 +16,7 @@ import type { NestedRows, NestedStatement } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';
 import { executionOf } from '../run/execution.ts';
 import { checkReadOnly, openPlan } from '../run/open-plan.ts';
-import type { RowStream } from '../run/portal.ts';
+import type { RowStream } from '../run/row-stream.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';

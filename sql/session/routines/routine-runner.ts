@@ -26,7 +26,6 @@ import type {
   CachedBinding,
   NestedRows,
   NestedStatement,
-  RoutineHost,
   StatementText,
   Subtransaction,
 } from '../../routines/host.ts';
@@ -57,6 +56,7 @@ import type { LanguageOptions } from '../../routines/language-options.ts';
 import { languageOptionsOf } from '../settings/language-settings.ts';
 import { parsedText } from '../run/long-texts.ts';
 import type { Runner } from '../statements/runner.ts';
+import type { SessionRoutines } from './session-routines.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
@@ -70,7 +70,7 @@ interface Running {
   readonly reads: KvReads | undefined;
 }
 
-export class RoutineRunner implements RoutineHost {
+export class RoutineRunner implements SessionRoutines {
   readonly inserts = new BufferedInserts();
   readonly #ctx: SessionContext;
   readonly #statements: Pick<Runner, 'run'>;
@@ -108,10 +108,6 @@ export class RoutineRunner implements RoutineHost {
     return this.#changing.some((tables) => tables.some(({ id }) => id === tableId));
   }
 
-  /**
-   * Runs a statement that may call routines. If the statement has to restart, the routines' side effects other than
-   * writes are undone too.
-   */
   *around<T>(changing: readonly TableDescriptor[], statement: Steps<T>): Steps<T> {
     const block = this.#block;
     const mark = block.mark(this.#ctx.settings);
@@ -128,31 +124,15 @@ export class RoutineRunner implements RoutineHost {
     }
   }
 
-  /**
-   * Calls a routine from an expression. `reads` is the view of the data that the calling statement reads. A
-   * set-returning function returns its rows as an array.
-   */
   call(call: RoutineCall, args: readonly Datum[], reads: KvReads | undefined): Datum {
     return once(call.routine.name, () => {
       const present = call.isInPolicy === true ? this.#ctx.presentBlock() : undefined;
       return present === undefined
         ? this.#call(call, args, reads, false)
-        : this.#callIn(present, call, args);
+        : this.#ctx.inBlock(present, this.#call(call, args, present.txn.view(), false));
     });
   }
 
-  *#callIn(block: TransactionBlock, call: RoutineCall, args: readonly Datum[]): Steps<Datum> {
-    const ctx = this.#ctx;
-    const own = ctx.block;
-    ctx.block = block;
-    try {
-      return yield* this.#call(call, args, block.txn.view(), false);
-    } finally {
-      ctx.block = own;
-    }
-  }
-
-  /** Runs a built-in function that executes queries, from within an expression. */
   withQueries<T>(work: () => QueryingWork<T>, reads: KvReads | undefined): T {
     return once('queries', () => {
       const evalContext = new SessionEvalContext(this.#ctx);
@@ -219,10 +199,6 @@ export class RoutineRunner implements RoutineHost {
     }
   }
 
-  /**
-   * Checks the routine's schema fence, once per transaction. A transaction that begins after a function was replaced
-   * therefore never runs the old version.
-   */
   *checkSchemaFence({ id, version }: RoutineDescriptor): Steps<void> {
     const block = this.#block;
     if (block.routinesInForce?.has(id) === true || block.catalog.isPrivate || isTemporaryId(id))
@@ -232,7 +208,6 @@ export class RoutineRunner implements RoutineHost {
     (block.routinesInForce ??= new Set()).add(id);
   }
 
-  /** Returns the current descriptor of a routine. A cached one older than `version` is read again. */
   *routine(id: number, version = 0, name = String(id)): Steps<RoutineDescriptor> {
     const { catalog } = this.#block;
     const { catalogCache } = this.#ctx.shared;
@@ -326,7 +301,7 @@ export class RoutineRunner implements RoutineHost {
   }
 
   get #block(): TransactionBlock {
-    return (this.#ctx.block ??= this.#ctx.newBlock(false));
+    return this.#ctx.ensureBlock();
   }
 
   get epoch(): number {
@@ -412,7 +387,7 @@ export class RoutineRunner implements RoutineHost {
     } finally {
       // The statement may have changed the schema, so cached catalog lookups are discarded.
       this.#evalContext = undefined;
-      this.#ctx.triggers.schemaEpoch++;
+      this.#ctx.triggers.noteSchemaChange();
     }
   }
 
@@ -455,8 +430,8 @@ export class RoutineRunner implements RoutineHost {
     // Work that has committed must not be repeated by an automatic retry.
     ctx.pin();
     ctx.time.answered();
-    ctx.block = ctx.newBlock(false, { isReadOnly: modes?.readOnly });
-    if (modes !== undefined) applyModes(ctx, ctx.block, modes);
+    const block = ctx.beginBlock(false, { isReadOnly: modes?.readOnly });
+    if (modes !== undefined) applyModes(ctx, block, modes);
     this.#evalContext = undefined;
   }
 

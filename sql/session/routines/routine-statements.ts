@@ -92,7 +92,7 @@ function* perform(
   args: () => Steps<readonly Datum[]>,
 ): Steps<Datum> {
   const mayCommit = isAlone && ctx.block === undefined;
-  ctx.block ??= ctx.newBlock(false);
+  ctx.ensureBlock();
   if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
   ctx.advisory.beginStatement();
   return yield* ctx.routines.perform(call, yield* args(), mayCommit);

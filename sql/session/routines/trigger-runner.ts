@@ -6,7 +6,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
-import type { Firing, Flush, TriggerHost } from '../../exec/triggers/trigger-host.ts';
+import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -16,10 +16,11 @@ import {
   returnedRow,
   triggerActivation,
 } from './trigger-calls.ts';
+import type { SessionTriggers } from './session-routines.ts';
 
 const CONDITIONS = new TriggerConditions();
 
-export class TriggerRunner implements TriggerHost {
+export class TriggerRunner implements SessionTriggers {
   depth = 0;
   writeCount = 0;
   schemaEpoch = 0;
@@ -36,11 +37,14 @@ export class TriggerRunner implements TriggerHost {
     return this.#ctx.settings.config.isReplica;
   }
 
-  /** Records that a statement in a routine has written to the table. */
   noteWritten(tableId: number): void {
     const block = must(this.#ctx.block);
     const written = this.#written.get(block) ?? new Map<number, number>();
     this.#written.set(block, written.set(tableId, ++this.writeCount));
+  }
+
+  noteSchemaChange(): void {
+    this.schemaEpoch++;
   }
 
   hasWritten(tableId: number, sinceCount: number): boolean {

@@ -1,17 +1,12 @@
-/**
- * The retry loop around the binder. Binding is synchronous, and throws when it needs a catalog object that is not
- * loaded. The object is then looked up, and binding starts again.
- */
+/** Binds a session's statement, loading the names that it needs. */
 import type { Steps } from '../../../src/base/steps.ts';
-import { CatalogMiss } from '../../catalog/catalog-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { HistoricalCatalog } from '../table-lookup.ts';
 import { StatementNames } from '../table-lookup.ts';
 import { fallBackToHistoricalSchema } from './historical-reads.ts';
-
-const LOOKUPS_MAX = 1000;
+import { retryBinding } from '../../catalog/binding-retry.ts';
 
 /**
  * Repeats `attempt` until all the names that it needs are loaded, and returns its result with those names. `then` holds
@@ -25,18 +20,25 @@ export function* withNames<T>(
   const back = then.map(({ catalog }) => catalog);
   if (ctx.block?.asOf !== undefined) back.push(ctx.block.catalog);
   let names = new StatementNames(ctx, then);
-  for (let lookups = 0; ; lookups++) {
-    try {
-      return { value: yield* attempt(names), names };
-    } catch (error) {
-      if (lookups >= LOOKUPS_MAX) throw error;
-      if (error instanceof CatalogMiss) yield* names.lookUp(error);
-      else if (error instanceof EvaluationWait) yield* error.resolve(undefined);
-      else if (!(error instanceof SqlError)) throw error;
-      else if (!(yield* names.revalidate())) {
-        fallBackToHistoricalSchema(error, back);
+  const value = yield* retryBinding(
+    () => attempt(names),
+    (miss) => names.lookUp(miss),
+    (error) =>
+      recover(names, error, (failure) => {
+        fallBackToHistoricalSchema(failure, back);
         names = new StatementNames(ctx, then);
-      }
-    }
-  }
+      }),
+  );
+  return { value, names };
+}
+
+/** An SQL error may come from a stale cache. If it does not, `fallBack` throws it or prepares another attempt. */
+function* recover(
+  names: StatementNames,
+  error: unknown,
+  fallBack: (error: SqlError) => void,
+): Steps<void> {
+  if (error instanceof EvaluationWait) yield* error.resolve(undefined);
+  else if (!(error instanceof SqlError)) throw error;
+  else if (!(yield* names.revalidate())) fallBack(error);
 }

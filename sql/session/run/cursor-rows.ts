@@ -18,7 +18,7 @@ import type { RowStore } from '../../exec/spill/row-store.ts';
 import { rowBytes } from '../../exec/memory-budget.ts';
 import type { FetchCursor } from '../../parser/ast/ast-statement.ts';
 import type { Row } from '../../types/datum.ts';
-import type { RowStream } from './portal.ts';
+import type { RowStream } from './row-stream.ts';
 import type { ResultSink } from '../session-api.ts';
 
 export type Keeping = 'no' | 'some' | 'all';

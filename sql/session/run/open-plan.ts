@@ -11,7 +11,7 @@ import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { executionOf } from './execution.ts';
 import type { HistoricalReads } from './historical-reads.ts';
-import { RowStream } from './portal.ts';
+import { RowStream } from './row-stream.ts';
 import { isPartOfLoad } from './statement-route.ts';
 
 export interface Opening {

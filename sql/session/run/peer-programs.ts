@@ -24,7 +24,7 @@ import { sourceOfKey } from './plan-cache.ts';
 import { PlannedRunner } from './planned-runner.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import { contextWithPath, programTriggers } from './program-triggers.ts';
-import type { SharedState } from '../session-context.ts';
+import type { SharedState } from '../shared-state.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 
 /** Limits on concurrent background planning, and on how many plan keys are remembered as unplannable. */

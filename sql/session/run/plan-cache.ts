@@ -4,15 +4,15 @@
  * invalidates the descriptor, and with it the plan. The cache is bounded by count and by bytes, and has only a few
  * slots for long texts.
  */
-import type { CatalogCache } from '../../catalog/catalog-cache.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { typeOfOid, typeOid } from '../../types/sql-type.ts';
 import type { CacheMemory } from './cache-memory.ts';
 import { SizedCache } from './cache-memory.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import type { SessionContext } from '../session-context.ts';
-import type { TableStatistics } from '../../catalog/statistics.ts';
+import type { PlanBasis } from './plan-dependencies.ts';
+import { PlanDependencies } from './plan-dependencies.ts';
+import type { Settings } from '../settings/settings.ts';
 
 const PLANS_MAX = 4096;
 /** Estimated size of a plan apart from its expressions. It is counted once more for each table. */
@@ -21,45 +21,21 @@ const SHORT_TEXT_MAX = 2048;
 const LONG_PLANS_MAX = 32;
 const LONG_TEXT_MAX = 256 * 1024;
 
-/** The parts of the catalog cache that determine whether a plan is still valid. */
-export type PlanBasis = Pick<
-  CatalogCache,
-  'generation' | 'byId' | 'statisticsOf' | 'overloadedNames'
->;
-
-/** A cached plan. It is valid while every descriptor that it was built from is the newest that the node has cached. */
 export class CachedPlan {
   readonly plan: Plan;
   readonly bytes: number;
   readonly #catalog: PlanBasis;
-  readonly #madeWith: readonly Descriptor[];
-  /** The statistics of the plan's tables at planning time. */
-  readonly #statistics: readonly (TableStatistics | undefined)[];
-  readonly #overloadedNames: readonly string[];
-  /** Generation of the catalog cache at which the plan was last found valid. */
-  #generation: number | undefined;
+  readonly #dependencies: PlanDependencies;
 
   constructor(plan: Plan, madeWith: readonly Descriptor[], catalog: PlanBasis, bytes: number) {
     this.plan = plan;
     this.bytes = bytes;
-    this.#madeWith = madeWith;
-    this.#overloadedNames = catalog.overloadedNames;
     this.#catalog = catalog;
-    // Single-row plans do not depend on statistics. They must also stay cached, because other nodes rely on finding the
-    // plans of row programs here.
-    const isPoint = plan.rowWrite !== undefined || plan.pointRead !== undefined;
-    this.#statistics = isPoint ? [] : plan.tables.map(catalog.statisticsOf);
+    this.#dependencies = new PlanDependencies(catalog, madeWith, plan);
   }
 
   get isValid(): boolean {
-    const { generation } = this.#catalog;
-    if (this.#generation === generation) return true;
-    if (this.#overloadedNames !== this.#catalog.overloadedNames) return false;
-    if (!this.#madeWith.every((each) => this.#catalog.byId(each.id) === each)) return false;
-    const newest = this.plan.tables.map(this.#catalog.statisticsOf);
-    if (this.#statistics.some((each, i) => each !== newest[i])) return false;
-    this.#generation = generation;
-    return true;
+    return this.#dependencies.areCurrentIn(this.#catalog);
   }
 }
 
@@ -74,10 +50,7 @@ export interface ReadyPlan {
   readonly planKey: string;
 }
 
-export function isReady(
-  { known, searchPath }: ReadyPlan,
-  { settings }: Pick<SessionContext, 'settings'>,
-): boolean {
+export function isReady({ known, searchPath }: ReadyPlan, settings: Settings): boolean {
   return searchPath === settings.config.searchPath && known.isValid;
 }
 

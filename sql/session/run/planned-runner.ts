@@ -22,7 +22,7 @@ import { isReady, planKey } from './plan-cache.ts';
 import { HistoricalReads, planForHistoricalSchema } from './historical-reads.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { Portal } from './portal.ts';
-import { RowStream } from './portal.ts';
+import { RowStream } from './row-stream.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import type { PreparedDescription } from '../session-api.ts';
@@ -169,7 +169,7 @@ export class PlannedRunner {
     const { ready } = prepared;
     const isShared = past === undefined && this.#ctx.block?.catalog.isPrivate !== true;
     const plan =
-      isShared && ready !== undefined && isReady(ready, this.#ctx)
+      isShared && ready !== undefined && isReady(ready, this.#ctx.settings)
         ? ready.known.plan
         : yield* this.#planAgain(prepared, statement, past);
     const isQuery = statement.kind === 'query' && past === undefined;
@@ -384,8 +384,8 @@ export class PlannedRunner {
       start.isWriting = !plan.isReadOnly;
       const { surroundings } = start;
       const route = planRouteOf(ctx, plan, surroundings);
-      if (route !== 'latest read') {
-        ctx.block ??= ctx.newBlock(false, { isQuery: surroundings.isAlone && plan.isReadOnly });
+      if (route !== 'latest read' && ctx.block === undefined) {
+        ctx.beginBlock(false, { isQuery: surroundings.isAlone && plan.isReadOnly });
       }
       checkReadOnly(ctx, plan);
       const rows = yield* this.#open(plan, start);

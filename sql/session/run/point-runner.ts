@@ -79,7 +79,7 @@ export class PointRunner {
   callOfText(text: string): PointCall | undefined {
     const ctx = this.#ctx;
     const lifted = liftLiterals(text.endsWith(';') ? text.slice(0, -1) : text);
-    const ready = lifted === undefined ? undefined : ctx.kept.pointTexts.find(lifted, ctx);
+    const ready = lifted === undefined ? undefined : ctx.kept.pointTexts.find(lifted, ctx.settings);
     if (lifted === undefined || ready === undefined) return undefined;
     const { planKey, known } = ready;
     const { plan } = known;
@@ -175,8 +175,7 @@ export class PointRunner {
   #runAsTransaction(call: PointCall, program: Runnable, sink: ResultSink): MaybePromise<boolean> {
     if ('firesTriggers' in program && program.firesTriggers) return false;
     const ctx = this.#ctx;
-    const block = ctx.newBlock(false);
-    ctx.block = block;
+    const block = ctx.beginBlock(false);
     const failed = (error: unknown): never => {
       // If the transaction block was ended in the meantime, leave the session's state alone.
       if (ctx.block === block) abandonBlock(ctx);
@@ -346,7 +345,7 @@ export function pointCallOf(
   surroundings: Pick<MessageContext, 'isAlone'>,
   maxRows: number,
 ): PointCall | undefined {
-  if (ready === undefined || !isReady(ready, ctx)) return undefined;
+  if (ready === undefined || !isReady(ready, ctx.settings)) return undefined;
   const { planKey, known } = ready;
   const { plan } = known;
   const route = rowRouteOf(ctx, plan, surroundings);

@@ -7,7 +7,7 @@ import type { LiftedStatement } from '../../parser/literals.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { ReadyPlan } from './plan-cache.ts';
 import { isReady } from './plan-cache.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { Settings } from '../settings/settings.ts';
 
 const TEXTS_MAX = 1024;
 const TEXT_LENGTH_MAX = 2048;
@@ -21,9 +21,9 @@ export class PointTexts {
     this.#plans = new LruCache(textsMax);
   }
 
-  find(lifted: LiftedStatement, ctx: SessionContext): ReadyPlan | undefined {
+  find(lifted: LiftedStatement, settings: Settings): ReadyPlan | undefined {
     const ready = this.#plans.get(keyOf(lifted));
-    return ready !== undefined && isReady(ready, ctx) ? ready : undefined;
+    return ready !== undefined && isReady(ready, settings) ? ready : undefined;
   }
 
   note(lifted: LiftedStatement, ready: ReadyPlan): void {

@@ -3,7 +3,6 @@ import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import type { PreparedDescription } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
 
 export interface PreparedStatement {
   readonly text: string;
@@ -20,17 +19,4 @@ export interface PreparedStatement {
   ready?: ReadyPlan | undefined;
   /** The plan cache key, maintained by planned-runner.ts. */
   key?: PlanKey | undefined;
-}
-
-/**
- * Returns the cached description, or undefined if the statement must be described. A description can go stale, for
- * example when the enum type of a parameter gets new labels.
- */
-export function descriptionOf(
-  { block, shared }: SessionContext,
-  { description }: PreparedStatement,
-): PreparedDescription | undefined {
-  if (description?.madeAt === undefined) return description;
-  const isNewest = description.madeAt === shared.catalogCache.generation;
-  return isNewest && block?.catalog.isPrivate !== true ? description : undefined;
 }

@@ -35,10 +35,11 @@ import {
   returnedRow,
   triggerActivation,
 } from '../routines/trigger-calls.ts';
-import type { SharedState } from '../session-context.ts';
-import { SessionContext } from '../session-context.ts';
+import type { SharedState } from '../shared-state.ts';
+import type { SessionContext } from '../session-context.ts';
 import { withNames } from './binding.ts';
 import { pathOfKey } from './plan-cache.ts';
+import { SessionState } from '../session-state.ts';
 
 /** A row program does not yield, so its triggers may run only this many instructions together. */
 const INSTRUCTIONS_MAX = 500;
@@ -52,7 +53,7 @@ const resolvers = new WeakMap<SharedState, LruCache<string, SessionContext>>();
 
 /** Returns a session context without a client that resolves names with this search path. */
 export function contextWithPath(shared: SharedState, path: readonly string[]): SessionContext {
-  const ctx = SessionContext.withoutClient(shared);
+  const ctx = SessionState.withoutClient(shared);
   const quoted = path.map((name) => `"${name.replaceAll('"', '""')}"`);
   ctx.settings.setDefaults(new Map([['search_path', quoted.join(', ')]]));
   return ctx;

@@ -31,7 +31,7 @@ export function relatedTables(ctx: SessionContext): RelatedTables {
     triggers,
     countChanges(id, rows): void {
       ctx.block?.changes.add(id, rows);
-      if (rows > 0 && ctx.runner?.isRunning === true) triggers.noteWritten(id);
+      if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);
     },
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),

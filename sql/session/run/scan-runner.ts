@@ -16,9 +16,10 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { decodeProgram } from '../../plan/fragments/fragment-codec.ts';
 import { openFragment } from '../../plan/fragments/open-fragment.ts';
 import { NO_SESSION, leaderContext } from '../no-session.ts';
-import type { SharedState } from '../session-context.ts';
-import { SessionContext } from '../session-context.ts';
+import type { SharedState } from '../shared-state.ts';
+import type { SessionContext } from '../session-context.ts';
 import { executionOf } from './execution.ts';
+import { SessionState } from '../session-state.ts';
 
 /** Memory limit of a fragment. One that needs more produces too much intermediate data to be worth running here. */
 const WORK_MEM_BYTES = 8 << 20;
@@ -32,7 +33,7 @@ export function scanRunner(shared: SharedState): ScanRunner {
       const state =
         databases.cachedStateWith(tableId) ?? (await databases.findStateWith(tableId, signal));
       if (state === undefined || signal.aborted) return undefined;
-      const ctx = SessionContext.withoutClient(state);
+      const ctx = SessionState.withoutClient(state);
       signal.addEventListener('abort', () => ctx.abort(signal.reason), { once: true });
       return await run(answerOf(ctx, decoded, rows));
     } catch (error) {

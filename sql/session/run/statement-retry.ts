@@ -12,7 +12,8 @@ import { recordConflict } from '../stats/record-conflict.ts';
 import type { SessionContext } from '../session-context.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SettingsMark } from '../settings/settings.ts';
-import type { BlockStart, TransactionBlock } from '../transaction-block.ts';
+import type { BlockStart } from '../block-marks.ts';
+import type { TransactionBlock } from '../transaction-block.ts';
 
 const RETRIES_MAX = 10;
 const RETRY_MS = 5000;
@@ -58,20 +59,20 @@ export class RetryUnit {
     this.#retries++;
     ctx.shared.env.counters.txnRetries++;
     sink.discardResults();
-    ctx.block?.rollback();
+    const failed = ctx.block;
+    failed?.rollback();
     ctx.settings.rollbackTo(this.#settings);
     ctx.contention.noteConflict();
     const before = this.#block;
     if (before === undefined) {
-      ctx.block?.releaseMemory();
-      ctx.block = undefined;
+      failed?.releaseMemory();
+      ctx.leaveBlock('retry');
       return;
     }
     before.rollback();
-    const block = ctx.newBlock(before.isExplicit, before);
-    ctx.block?.releaseMemory();
+    const block = ctx.beginBlock(before.isExplicit, before);
+    failed?.releaseMemory();
     block.adopt(before, this.#savepoints ?? []);
-    ctx.block = block;
   }
 }
 

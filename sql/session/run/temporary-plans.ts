@@ -10,7 +10,7 @@ import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import { sharedTypeIds, withCurrentTypes } from '../../catalog/temporary/type-refresh.ts';
 import type { CacheMemory } from './cache-memory.ts';
-import type { PlanBasis } from './plan-cache.ts';
+import type { PlanBasis } from './plan-dependencies.ts';
 import { PlanCache } from './plan-cache.ts';
 import { PointTexts } from './point-texts.ts';
 import { UnnamedStatements } from './unnamed-statements.ts';

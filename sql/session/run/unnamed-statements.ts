@@ -3,17 +3,21 @@
  * statement then starts with its description and plan, as a named one does. The cache is shared by the sessions of a
  * node, and is bounded by count and by bytes.
  */
-import type { SessionContext } from '../session-context.ts';
 import type { CacheMemory } from './cache-memory.ts';
 import { SizedCache } from './cache-memory.ts';
 import { isReady } from './plan-cache.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
 
 const TEXTS_MAX = 1024;
 /** ORMs name every column, so their statements are long. */
 const TEXT_LENGTH_MAX = 16 << 10;
 
-type Session = Pick<SessionContext, 'settings' | 'block'>;
+interface Session {
+  readonly settings: Settings;
+  readonly block: { readonly isFailed: boolean; readonly catalog: TxnCatalog } | undefined;
+}
 
 export class UnnamedStatements {
   /** An entry counts the bytes of its plan, which it keeps alive after the plan cache has evicted it. */
@@ -28,7 +32,7 @@ export class UnnamedStatements {
     const { block } = session;
     if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
     const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text)?.prepared;
-    if (known?.ready === undefined || !isReady(known.ready, session)) return undefined;
+    if (known?.ready === undefined || !isReady(known.ready, session.settings)) return undefined;
     const isSame =
       known.typeOids?.length === typeOids.length &&
       known.typeOids.every((oid, i) => oid === typeOids[i]);

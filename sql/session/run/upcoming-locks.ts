@@ -35,7 +35,7 @@ export function* upcomingLocks(
   let count = 0;
   for (const upcoming of statements) {
     const { ready, description } = ctx.prepared.get(upcoming.statement) ?? {};
-    if (ready === undefined || description === undefined || !isReady(ready, ctx)) return;
+    if (ready === undefined || description === undefined || !isReady(ready, ctx.settings)) return;
     const { plan } = ready.known;
     if (rowRouteOf(ctx, plan, { isAlone: false }) !== 'row in the block') return;
     if (++count > STATEMENTS_MAX) return;

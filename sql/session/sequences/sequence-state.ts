@@ -19,7 +19,6 @@ import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { SequenceHooks } from '../../functions/eval-context.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { StatementRecorder } from '../conflicts/statement-recorder.ts';
 import type { SequenceAllocator } from './sequence-allocator.ts';
 import { SequenceChanged } from './sequence-allocator.ts';
 import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
@@ -60,13 +59,18 @@ const TAKE_MAX = 1024;
 /** Maximum number of times that one operation looks up a sequence again after finding it changed. */
 const LOOKUPS_MAX = 100;
 
+/** Gives a replayed statement the values that it drew before. */
+interface DrawRecorder {
+  draw<T>(source: string, fresh: () => T): T;
+}
+
 export class SequenceState implements SequenceHooks {
   readonly #allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator;
   /** The value of `currval` by sequence id: the last value that this session received or set. */
   #current = new Map<number, bigint>();
   /** True if a mark refers to `#current`, which must then be copied before it is changed. */
   #isMarked = false;
-  readonly #recorder: StatementRecorder;
+  readonly #recorder: DrawRecorder;
   /** Id of the sequence that `nextval` was last called for. */
   #lastId: number | undefined;
   #names: SequenceNames | undefined;
@@ -79,7 +83,7 @@ export class SequenceState implements SequenceHooks {
 
   constructor(
     allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator,
-    recorder: StatementRecorder,
+    recorder: DrawRecorder,
   ) {
     this.#allocatorOf = allocatorOf;
     this.#recorder = recorder;

@@ -73,7 +73,7 @@ export function* runCopy(
   }
   const { encoding } = ctx.settings.config;
   const format = resolveCopyOptions(statement.options, statement.direction, encoding);
-  ctx.block ??= ctx.newBlock(false);
+  ctx.ensureBlock();
   ctx.sequences.begin(sequenceNames(ctx));
   if (statement.direction === 'to') {
     const past = planned.historicalReadsOf(call.job);

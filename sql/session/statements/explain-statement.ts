@@ -6,7 +6,6 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { Meter, Usage } from '../../../src/base/kv/meter.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { Explain } from '../../parser/ast/ast-statement.ts';
 import type { Analysis } from '../../plan/explain/explain-facts.ts';
 import type { Instruments } from '../../plan/explain/measured-node.ts';
@@ -104,9 +103,8 @@ function* metered(
   { meter, clock }: Instruments,
   run: () => Steps<Analyzed>,
 ): Steps<Analyzed> {
-  const { scratch, sequences } = ctx;
-  const detach = meter.attach(ctx.signal);
-  ctx.scratch = scratch && meteredScratch(scratch, meter);
+  const { sequences } = ctx;
+  const detach = ctx.measure(meter);
   try {
     const { plan, analysis } = yield* run();
     if (!commits || ctx.block?.isExplicit !== false) return { plan, analysis };
@@ -115,7 +113,6 @@ function* metered(
     yield* commitBlock(ctx);
     return { plan, analysis: { ...analysis, commitMs: clock.monotonicMs() - begin } };
   } finally {
-    ctx.scratch = scratch;
     detach();
   }
 }

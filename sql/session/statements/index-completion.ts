@@ -50,7 +50,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild, mode: Run
       return hold.renew().then(ctx.pause);
     };
     const onProgress = ({ index: { oid } }: IndexCodec, rowCount: number): void => {
-      ctx.indexBuild = { tableId: build.tableId, indexOid: oid ?? 0, rowCount };
+      ctx.reportIndexBuild({ tableId: build.tableId, indexOid: oid ?? 0, rowCount });
     };
     const isFilled = yield* fillIndex({ ...execPorts(ctx), kv, format, pause, onProgress }, build);
     if (isFilled && (yield* wait(publishIndex(kv, build)))) return;
@@ -65,7 +65,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild, mode: Run
     yield* wait(abandonIndex(kv, build).catch(() => false));
     throw error;
   } finally {
-    ctx.indexBuild = undefined;
+    ctx.reportIndexBuild(undefined);
     hold.release();
     // The other nodes have already been notified, so only this node's cache is stale.
     ctx.shared.catalogCache.forget(build.tableId);

@@ -21,7 +21,7 @@ import type { Job, RunMode } from '../run/job.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { nameRemover } from '../../binder/named-oids.ts';
 import type { Row } from '../../types/datum.ts';
-import type { RowStream } from '../run/portal.ts';
+import type { RowStream } from '../run/row-stream.ts';
 import { materialize } from '../../schema/materialized-views.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import type { Runner } from './runner.ts';

@@ -42,8 +42,7 @@ export function* runSchemaChange(
   if (job.parsed.parameterCount > 0 && !allowsParameters) throw noParameter(job.text, job.parsed);
   const isAlone = ctx.block === undefined && mode.isAlone;
   if (isConcurrent) requireNoTransactionBlock(ctx, `${tag} CONCURRENTLY`);
-  ctx.block ??= ctx.newBlock(false);
-  const { block } = ctx;
+  const block = ctx.ensureBlock();
   if (block.isReadOnly && (!isAllowedReadOnly || block.asOf !== undefined)) {
     throw new SqlError(
       SQLSTATE.READ_ONLY_SQL_TRANSACTION,

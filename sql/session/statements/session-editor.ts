@@ -60,7 +60,7 @@ export function makeEditor(
     dropWithDependents,
     expressionsCalling: usersAsDependents,
     checkBody: (routine) => checkBody(ctx, routine, job.text),
-    isChanging: (tableId) => ctx.runner?.isChanging(tableId) === true,
+    isChanging: (tableId) => ctx.routines.isChanging(tableId),
     mustBeUnrestricted: (what) => ctx.settings.mustBeUnrestricted(what),
     currentSetting: (name) => ctx.settings.show(name),
     settingOf: (change) => settingOf(ctx, change),

@@ -26,7 +26,7 @@ const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
 
 /** Opens the implicit transaction of a multi-statement message, so that an error in a later statement undoes this one. */
 export function joinMessage(ctx: SessionContext, { isAlone }: RunMode): void {
-  if (!isAlone) ctx.block ??= ctx.newBlock(false);
+  if (!isAlone) ctx.ensureBlock();
 }
 
 export function setVariable(ctx: SessionContext, statement: SetVariable, mode: RunMode): string {
@@ -151,7 +151,7 @@ export function* discard(ctx: SessionContext, statement: Discard, mode: RunMode)
 /** Drops all temporary objects. Like DROP, this is undone if the transaction rolls back. */
 function discardTemporary(ctx: SessionContext): void {
   if (!ctx.temporary.isInUse) return;
-  ctx.block ??= ctx.newBlock(false);
+  ctx.ensureBlock();
   ctx.temporary.discard();
 }
 

@@ -3,7 +3,6 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { noParameter } from '../../parser/parse.ts';
 import { PlannedRunner } from '../run/planned-runner.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
-import { descriptionOf } from '../run/prepared-statement.ts';
 import { hasTypeDefinition } from '../../types/enumeration.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { SessionContext } from '../session-context.ts';
@@ -57,4 +56,17 @@ export class StatementRunner implements Runner {
     if (statement?.kind !== 'fetch') prepared.description = description;
     return description;
   }
+}
+
+/**
+ * Returns the cached description, or undefined if the statement must be described. A description can go stale, for
+ * example when the enum type of a parameter gets new labels.
+ */
+export function descriptionOf(
+  { block, shared }: SessionContext,
+  { description }: PreparedStatement,
+): PreparedDescription | undefined {
+  if (description?.madeAt === undefined) return description;
+  const isNewest = description.madeAt === shared.catalogCache.generation;
+  return isNewest && block?.catalog.isPrivate !== true ? description : undefined;
 }

@@ -48,8 +48,7 @@ export function begin(
 function beginBlock(ctx: SessionContext, modes: TransactionModes, text = ''): void {
   const { asOf: clause, readOnly: isReadOnly } = modes;
   const asOf = clause && asOfTimestamp(ctx, clause, { text, ...NO_PARAMETERS });
-  const block = ctx.newBlock(true, { isReadOnly, asOf });
-  ctx.block = block;
+  const block = ctx.beginBlock(true, { isReadOnly, asOf });
   if (asOf !== undefined) setMode(ctx, block, 'transaction_read_only', 'on');
   try {
     applyModes(ctx, block, modes);
@@ -90,10 +89,9 @@ function replaceWithHistorical(
   block: TransactionBlock,
   asOf: Timestamp,
 ): TransactionBlock {
-  const past = ctx.newBlock(block.isExplicit, { asOf, insteadOf: block });
+  const past = ctx.beginBlock(block.isExplicit, { asOf, insteadOf: block });
   past.adopt(block);
   block.rollback();
-  ctx.block = past;
   setMode(ctx, past, 'transaction_read_only', 'on');
   return past;
 }
@@ -253,8 +251,7 @@ export function endCommitted(ctx: SessionContext, block: TransactionBlock): void
   block.catalog.onCommitted();
   block.changes.addTo(ctx.shared.changes);
   block.releaseMemory();
-  ctx.block = undefined;
-  ctx.ctids?.endTransaction();
+  ctx.leaveBlock('ended');
   ctx.contention.noteCommitted();
   ctx.portals.onCommitted();
   ctx.settings.endBlock();
@@ -275,10 +272,9 @@ export function* rollBackAndWait(ctx: SessionContext): Steps<void> {
 export function abandonBlock(ctx: SessionContext): void {
   const { block } = ctx;
   if (block === undefined) return;
-  ctx.block = undefined;
+  ctx.leaveBlock('ended');
   block.rollback();
   block.releaseMemory();
-  ctx.ctids?.endTransaction();
   ctx.portals.closeIdle((portal) => portal.isOfTransaction);
   ctx.settings.rollbackTo(block.settingsAtBegin);
   if (block.catalog.hasChanged) ctx.settings.renewUser();

@@ -1,7 +1,7 @@
 /** Tests how read sites are identified, scored, bounded and kept across restarts. */
 import { describe, expect, it } from 'vitest';
 import { LearnedReads, SITES_MAX } from '../../../../sql/session/conflicts/learned-reads.ts';
-import { Fingerprints } from '../../../../sql/session/conflicts/statement-advisor.ts';
+import { Fingerprints } from '../../../../sql/session/conflicts/fingerprints.ts';
 import { createCluster } from '../../../../src/testing/index.ts';
 
 function learner(): { reads: LearnedReads; time: { ms: number } } {
