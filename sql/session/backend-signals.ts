@@ -6,7 +6,7 @@ import { EvaluationWait, evaluationRecord } from '../exec/evaluation-wait.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';
 import type { SignalResult } from './peer-sessions.ts';
 import { signalElsewhere, signalHere } from './peer-sessions.ts';
-import type { SessionContext } from './session-context.ts';
+import type { SessionContext, SessionWith } from './session-context.ts';
 
 /** An `EvaluationRecord` stores a result as its index in this list. */
 const RESULTS: readonly SignalResult[] = ['nobody', 'sent', 'refused', 'superuser'];
@@ -15,7 +15,13 @@ const RESULTS: readonly SignalResult[] = ['nobody', 'sent', 'refused', 'superuse
  * Cancels or terminates a session. Warns and returns false if there is no such session. A repeated evaluation does not
  * signal or warn again.
  */
-export function signalBackend(ctx: SessionContext, pid: number, signal: BackendSignal): boolean {
+export function signalBackend(
+  ctx: SessionWith<
+    'options' | 'settings' | 'warn' | 'shared.catalogCache' | 'shared.kv' | 'shared.sessions'
+  >,
+  pid: number,
+  signal: BackendSignal,
+): boolean {
   const record = evaluationRecord();
   const done = record?.replay(signal);
   if (done !== undefined) return resultOf(ctx, { pid, signal }, RESULTS[Number(done)]);
@@ -37,7 +43,7 @@ export function signalBackend(ctx: SessionContext, pid: number, signal: BackendS
 }
 
 function resultOf(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'options'>,
   { pid, signal }: { readonly pid: number; readonly signal: BackendSignal },
   result: SignalResult | undefined,
 ): boolean {

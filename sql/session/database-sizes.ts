@@ -8,18 +8,21 @@ import { ownedObject, privilegesOfRole } from '../catalog/roles/role-privileges.
 import { READ_ALL_STATS } from '../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
-import type { SessionContext } from './session-context.ts';
 import { withCatalog } from './table-lookup.ts';
+import type { CatalogContext, PrivilegeContext, SessionWith } from './session-context.ts';
 
 /**
  * Returns one row per database. `bytes` is NULL unless the user has CONNECT on the database or the privileges of
  * `pg_read_all_stats`.
  */
-export async function databaseSizeRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+export async function databaseSizeRows(ctx: CatalogContext): Promise<Iterable<SystemRow>> {
   return run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(sizes(ctx, catalog))));
 }
 
-function* sizes(ctx: SessionContext, own: TxnCatalog): Steps<SystemRow[]> {
+function* sizes(
+  ctx: PrivilegeContext & SessionWith<'shared.kv'>,
+  own: TxnCatalog,
+): Steps<SystemRow[]> {
   const { roles, settings, shared } = ctx;
   const privileges = privilegesOfRole(roles, settings.config.user.oid);
   const rows: SystemRow[] = [];

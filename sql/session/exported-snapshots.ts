@@ -12,15 +12,17 @@ import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { sessionsOfNode } from './peer-sessions.ts';
-import type { SessionContext } from './session-context.ts';
 import { modesOf } from './settings/transaction-modes.ts';
 import type { ExportedSnapshot } from './known-session.ts';
+import type { SessionWith } from './session-context.ts';
 
 const ID_PATTERN = /^([0-9A-F]{8})-[0-9A-F]+-[0-9A-F]{16}$/;
 /** How often the exporter's node is asked before it counts as unreachable. */
 const ATTEMPTS_MAX = 6;
 
-export function* exportSnapshot(ctx: SessionContext): Steps<string> {
+export function* exportSnapshot(
+  ctx: SessionWith<'ensureBlock' | 'settings' | 'shared.env' | 'shared.kv'>,
+): Steps<string> {
   const block = ctx.ensureBlock();
   block.isFresh = false;
   if (block.hasSavepoints) {
@@ -38,7 +40,12 @@ export function* exportSnapshot(ctx: SessionContext): Steps<string> {
 }
 
 /** Checks that the session may import the snapshot `id`, and returns its timestamp. */
-export function* findSnapshot(ctx: SessionContext, id: string): Steps<Timestamp> {
+export function* findSnapshot(
+  ctx: SessionWith<
+    'block' | 'settings' | 'signal' | 'shared.catalogCache' | 'shared.kv' | 'shared.sessions'
+  >,
+  id: string,
+): Steps<Timestamp> {
   const { block } = ctx;
   if (block !== undefined && (!block.isFresh || block.hasSavepoints)) {
     const message = 'SET TRANSACTION SNAPSHOT must be called before any query';
@@ -68,7 +75,7 @@ export function* findSnapshot(ctx: SessionContext, id: string): Steps<Timestamp>
 }
 
 function* askExporter(
-  { shared, signal }: SessionContext,
+  { shared, signal }: SessionWith<'signal' | 'shared.kv' | 'shared.sessions'>,
   id: string,
 ): Steps<{ readonly snapshot: ExportedSnapshot; readonly database: number | undefined }> {
   const node = Number.parseInt(ID_PATTERN.exec(id)?.[1] ?? '', 16) as NodeId;

@@ -27,7 +27,12 @@ import {
 import { LockView, advisoryObject } from './lock-view.ts';
 import { allNodes } from './peer-sessions.ts';
 import type { SessionEncryption } from './session-api.ts';
-import type { SessionContext } from './session-context.ts';
+import type {
+  SessionContext,
+  CatalogContext,
+  PrivilegeContext,
+  SessionWith,
+} from './session-context.ts';
 import { microsOf } from './session-env.ts';
 import { ALL_SETTINGS } from './settings/setting-definitions.ts';
 import type { SettingDefinition } from './settings/setting-kinds.ts';
@@ -54,7 +59,7 @@ type ServerRows = (
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
 
-function* settingRows(ctx: SessionContext): Iterable<SystemRow> {
+function* settingRows(ctx: Pick<SessionContext, 'settings'>): Iterable<SystemRow> {
   for (const definition of ALL_SETTINGS) {
     if (!ctx.settings.isVisible(definition.name)) continue;
     const { name, defaultValue, description } = definition;
@@ -78,7 +83,7 @@ function contextOf({ name, fixed }: SettingDefinition): string {
   return SUPERUSER_SETTINGS.has(name) ? 'superuser' : 'user';
 }
 
-function* preparedRows(ctx: SessionContext): Iterable<SystemRow> {
+function* preparedRows(ctx: Pick<SessionContext, 'prepared'>): Iterable<SystemRow> {
   for (const [name, { text, source, description }] of ctx.prepared.all()) {
     if (name === '') continue;
     const types = description?.parameterTypes ?? [];
@@ -94,7 +99,7 @@ function* preparedRows(ctx: SessionContext): Iterable<SystemRow> {
 }
 
 /** Returns a predicate for whether the current user may see the activity of a role's sessions. */
-function canSeeSessionsOf({ settings, roles }: SessionContext): (role: number) => boolean {
+function canSeeSessionsOf({ settings, roles }: PrivilegeContext): (role: number) => boolean {
   const { user } = settings.config;
   const privileges = privilegesOfRole(roles, user.oid);
   const seesAll = user.isSuperuser || privileges.hasPrivilegesOf(READ_ALL_STATS);
@@ -102,7 +107,9 @@ function canSeeSessionsOf({ settings, roles }: SessionContext): (role: number) =
 }
 
 /** Returns the rows of `pg_stat_activity` for all nodes that respond in time. */
-async function activityRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+async function activityRows(
+  ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.sessions'>,
+): Promise<Iterable<SystemRow>> {
   const micros = (ms: number | undefined): bigint | null =>
     ms === undefined ? null : microsOf(ms);
   const isSeen = canSeeSessionsOf(ctx);
@@ -142,7 +149,9 @@ async function activityRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
  * Returns the progress of index builds, in the numbered columns that PostgreSQL's view reads: `param7` is the index and
  * `param10` is the phase.
  */
-async function progressRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+async function progressRows(
+  ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.sessions'>,
+): Promise<Iterable<SystemRow>> {
   const isSeen = canSeeSessionsOf(ctx);
   const nodes = await allNodes(ctx.shared);
   return nodes
@@ -172,7 +181,9 @@ async function progressRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
  * Returns each table's change count and ANALYZE history. Changes committed on other nodes are included once those nodes
  * have reported them.
  */
-async function maintenanceRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+async function maintenanceRows(
+  ctx: CatalogContext & SessionWith<'shared.changes'>,
+): Promise<Iterable<SystemRow>> {
   const { kv, catalogCache, changes } = ctx.shared;
   const stored = await readAllMaintenance(kv, ctx.signal);
   const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
@@ -205,7 +216,7 @@ function encryptionOf(encryption: SessionEncryption | undefined): SystemRow {
 }
 
 /** Returns the rows of `pg_cursors`: declared cursors and named portals. */
-function* cursorRows(ctx: SessionContext): Iterable<SystemRow> {
+function* cursorRows(ctx: Pick<SessionContext, 'portals' | 'time'>): Iterable<SystemRow> {
   for (const { name, prepared, declared, cursor } of ctx.portals.all()) {
     if (name === '') continue;
     yield {
@@ -219,7 +230,7 @@ function* cursorRows(ctx: SessionContext): Iterable<SystemRow> {
   }
 }
 
-function ruleRows({ shared }: SessionContext): Iterable<SystemRow> {
+function ruleRows({ shared }: SessionWith<'shared.clientRules'>): Iterable<SystemRow> {
   const rules = shared.clientRules?.written() ?? [];
   return rules.map((rule) => ({
     line_number: rule.line,
@@ -234,7 +245,9 @@ function ruleRows({ shared }: SessionContext): Iterable<SystemRow> {
   }));
 }
 
-async function lockRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+async function lockRows(
+  ctx: SessionWith<'shared.kv' | 'shared.sessions'>,
+): Promise<Iterable<SystemRow>> {
   const { kv } = ctx.shared;
   const [held, nodes] = await Promise.all([kv.listAdvisoryLocks(), allNodes(ctx.shared)]);
   const advisory = held.map(({ name, strength, processId }): SystemRow => {
@@ -244,7 +257,7 @@ async function lockRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
   return [...advisory, ...new LockView(nodes).rows()];
 }
 
-function* zoneRows(ctx: SessionContext): Iterable<SystemRow> {
+function* zoneRows(ctx: Pick<SessionContext, 'time'>): Iterable<SystemRow> {
   const now = Number(microsOf(ctx.time.statementMs) / MICROS_PER_SECOND);
   for (const zone of allZones()) {
     yield { name: zone.name, abbrev: zone.abbreviationAt(now), ...offsetOf(zone, now) };
@@ -275,7 +288,7 @@ function* extensionVersionRows(): Iterable<SystemRow> {
   }
 }
 
-function* abbreviationRows(ctx: SessionContext): Iterable<SystemRow> {
+function* abbreviationRows(ctx: Pick<SessionContext, 'time'>): Iterable<SystemRow> {
   const now = Number(microsOf(ctx.time.statementMs) / MICROS_PER_SECOND);
   for (const abbrev of allAbbreviations()) {
     yield { abbrev, ...offsetOf(must(zoneByAbbreviation(abbrev)), now) };

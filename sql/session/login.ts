@@ -28,12 +28,18 @@ import { microsOf } from './session-env.ts';
 const LOOKUP_MAX_MS = 10_000;
 
 /** Returns the node's cached roles, reading them on first use. The node that changes a role invalidates the cache. */
-export function knownRoles(shared: SharedState): MaybePromise<RolesDescriptor> {
+export function knownRoles(
+  shared: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>,
+): MaybePromise<RolesDescriptor> {
   const known = shared.catalogCache.byId(ROLES_ID);
   return known?.kind === 'roles' ? known : run(findRoles(shared));
 }
 
-function* findRoles({ kv, env, catalogCache }: SharedState): Steps<RolesDescriptor> {
+function* findRoles({
+  kv,
+  env,
+  catalogCache,
+}: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>): Steps<RolesDescriptor> {
   const abort = new AbortController();
   const timer = env.scheduler.after(LOOKUP_MAX_MS, () => abort.abort(rolesUnavailable()));
   try {
@@ -59,7 +65,7 @@ function rolesUnavailable(): SqlError {
  * database, as in `databaseFor`.
  */
 export function applicantOf(
-  { env }: SharedState,
+  { env }: Pick<SharedState, 'env'>,
   roles: RolesDescriptor,
   user: string,
   others: readonly string[] | undefined,
@@ -147,7 +153,7 @@ export function databaseFor(
  * the user is admitted without one.
  */
 export function admit(
-  { sessions }: SharedState,
+  { sessions }: Pick<SharedState, 'sessions'>,
   roles: RolesDescriptor,
   { user, database, mustBeRole }: SessionOptions,
   { oid, connectionLimit }: Database,

@@ -93,7 +93,7 @@ export function answerPeer(shared: SharedState, question: unknown): unknown {
   }
 }
 
-function localNodeView({ sessions, kv }: SharedState): NodeView {
+function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): NodeView {
   const txnIds = kv.txnIds();
   const here = Array.from(
     sessions,
@@ -120,7 +120,9 @@ function localNodeView({ sessions, kv }: SharedState): NodeView {
 }
 
 /** Returns the sessions and lock queues of this node and of every peer that responds in time. */
-export async function allNodes(shared: SharedState): Promise<readonly NodeView[]> {
+export async function allNodes(
+  shared: Pick<SharedState, 'kv' | 'sessions'>,
+): Promise<readonly NodeView[]> {
   const question: Question = { kind: 'sessions' };
   const others = (await shared.kv.askPeers(question)) as readonly NodeView[];
   return [localNodeView(shared), ...others];
@@ -128,7 +130,7 @@ export async function allNodes(shared: SharedState): Promise<readonly NodeView[]
 
 /** Returns the sessions of one node, or undefined if it does not respond in time. */
 export async function sessionsOfNode(
-  shared: SharedState,
+  shared: Pick<SharedState, 'kv' | 'sessions'>,
   node: NodeId,
 ): Promise<readonly ReportedSession[] | undefined> {
   if (node === shared.kv.nodeId) return localNodeView(shared).sessions;
@@ -142,7 +144,7 @@ export async function sessionsOfNode(
  * signaled with the privileges of their role or of `pg_signal_backend`.
  */
 export function signalHere(
-  { sessions, catalogCache }: SharedState,
+  { sessions, catalogCache }: Pick<SharedState, 'catalogCache' | 'sessions'>,
   request: SignalRequest,
 ): SignalResult {
   const target = sessions.get(request.pid);
@@ -168,7 +170,7 @@ function deliver(target: KnownSession, signal: BackendSignal): void {
 }
 
 export async function signalElsewhere(
-  { kv }: SharedState,
+  { kv }: Pick<SharedState, 'kv'>,
   request: SignalRequest,
 ): Promise<SignalResult> {
   const question: Question = { kind: 'signal', ...request };

@@ -7,34 +7,33 @@
  */
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
-import { TransactionBlock } from './transaction-block.ts';
+import type { TransactionBlock } from './transaction-block.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { RelatedTables } from '../exec/constraints/referential-ports.ts';
 import type { SeededRandom } from '../functions/math/seeded-random.ts';
-import { AdvisoryLocks } from './advisory-locks.ts';
-import { StatementRecorder } from './conflicts/statement-recorder.ts';
-import { ContentionRecord } from './run/contention-record.ts';
-import { Notifications } from './notifications.ts';
-import { SessionPortals } from './session-portals.ts';
+import type { AdvisoryLocks } from './advisory-locks.ts';
+import type { StatementRecorder } from './conflicts/statement-recorder.ts';
+import type { ContentionRecord } from './run/contention-record.ts';
+import type { Notifications } from './notifications.ts';
+import type { SessionPortals } from './session-portals.ts';
 import type { SequenceAllocator } from './sequences/sequence-allocator.ts';
-import { SequenceState } from './sequences/sequence-state.ts';
+import type { SequenceState } from './sequences/sequence-state.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 import type { ResultSink, SessionOptions } from './session-api.ts';
 import type { Notice } from '../errors/notice.ts';
-import { MessageTime } from './message-time.ts';
-import { Settings } from './settings/settings.ts';
+import type { MessageTime } from './message-time.ts';
+import type { Settings } from './settings/settings.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
-import { openSystemRows } from './system-rows.ts';
 import type { Execution } from '../plan/execution.ts';
-import { TimeSlice } from '../exec/time-slice.ts';
+import type { TimeSlice } from '../exec/time-slice.ts';
 import type { BlockStatement } from './conflicts/block-statement.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
-import { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
+import type { TemporaryStore } from '../catalog/temporary/temporary-store.ts';
 import type { PlanCaches } from './run/temporary-plans.ts';
-import { SessionMemory } from './session-memory.ts';
-import { SessionStatements } from './session-statements.ts';
+import type { SessionMemory } from './session-memory.ts';
+import type { SessionStatements } from './session-statements.ts';
 import type { CtidNumbers } from './ctid-numbers.ts';
 import type { BlockReplayer } from './conflicts/block-replayer.ts';
 import type { IndexProgress } from './known-session.ts';
@@ -165,3 +164,21 @@ export type SessionWith<K extends keyof SessionContext | `shared.${keyof SharedS
     K extends `shared.${infer S extends keyof SharedState}` ? S : never
   >;
 };
+
+/** What a privilege check needs: the user and the roles. */
+export type PrivilegeContext = Pick<SessionContext, 'roles' | 'settings'>;
+
+/** What a lookup in the catalog needs, inside or outside a transaction block. */
+export type CatalogContext = PrivilegeContext &
+  SessionWith<
+    | 'block'
+    | 'clientPrivileges'
+    | 'pauseIfDue'
+    | 'signal'
+    | 'temporary'
+    | 'shared.catalogCache'
+    | 'shared.kv'
+  >;
+
+/** What long work needs in order to yield, to notice a cancellation and to spill. */
+export type YieldContext = Pick<SessionContext, 'pause' | 'scratch' | 'signal' | 'slice'>;

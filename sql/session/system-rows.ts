@@ -6,21 +6,25 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { KvCursor, TableFence } from '../../src/base/kv/kv-client.ts';
 import { SortedRows } from '../introspection/sorted-rows.ts';
-import { SystemCatalog } from '../introspection/system-catalog.ts';
+import type { SystemCatalog } from '../introspection/system-catalog.ts';
 import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
-import type { SessionContext } from './session-context.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
+import type { CatalogContext, SessionWith } from './session-context.ts';
 
 const PG_STATISTIC = 2619;
 const NO_ROWS = new SortedRows([]);
 
-export function* systemCatalog(ctx: SessionContext): Steps<SystemCatalog> {
+export function* systemCatalog(
+  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+): Steps<SystemCatalog> {
   return yield* withCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
 }
 
 /** Returns the current system catalog, even in a historical transaction. */
-export function newestSystemCatalog(ctx: SessionContext): Steps<SystemCatalog> {
+export function newestSystemCatalog(
+  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+): Steps<SystemCatalog> {
   return withNewestCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
 }
 
@@ -28,7 +32,10 @@ export function newestSystemCatalog(ctx: SessionContext): Steps<SystemCatalog> {
  * Returns a source of system table rows for one statement. The catalog is read when the first row is requested. `then`
  * selects a historical catalog.
  */
-export function openSystemRows(ctx: SessionContext, then?: TxnCatalog): RowSource {
+export function openSystemRows(
+  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+  then?: TxnCatalog,
+): RowSource {
   const find = (): MaybePromise<SystemCatalog> =>
     run(then === undefined ? systemCatalog(ctx) : ctx.shared.systemCatalogs.seenBy(then));
   let catalog: MaybePromise<SystemCatalog> | undefined;

@@ -43,7 +43,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
 import type { KnownSequence } from './sequences/sequence-numbers.ts';
 import type { SequenceNames } from './sequences/sequence-state.ts';
-import type { SessionContext } from './session-context.ts';
+import type { SessionContext, CatalogContext, SessionWith } from './session-context.ts';
 
 const LOOKUP_BYTES = 1 << 20;
 /** Used in place of the index of an AS OF SYSTEM TIME clause to select the current catalog. */
@@ -51,7 +51,7 @@ const PRESENT = -1;
 
 /** Runs `use` with the catalog of the open transaction block, or with the newest catalog if no block is open. */
 export function* withCatalog<T>(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   use: (catalog: TxnCatalog) => Steps<T>,
 ): Steps<T> {
   return yield* ctx.block === undefined ? withNewestCatalog(ctx, use) : use(ctx.block.catalog);
@@ -59,7 +59,7 @@ export function* withCatalog<T>(
 
 /** Runs `use` with the newest catalog, in a separate transaction that ignores the session's snapshot. */
 export function* withNewestCatalog<T>(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   use: (catalog: TxnCatalog) => Steps<T>,
 ): Steps<T> {
   const { kv, catalogCache } = ctx.shared;
@@ -72,7 +72,7 @@ export function* withNewestCatalog<T>(
 }
 
 export function* findRelation(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   schema: string | undefined,
   name: string,
 ): Steps<RelationDescriptor | undefined> {
@@ -83,7 +83,7 @@ export function* findRelation(
   return asRelation(yield* findNamed(ctx, schema, name)) ?? systemRelationAfterPath(schema, name);
 }
 
-function* requireSchemaUsage(ctx: SessionContext, schema: string | undefined): Steps<void> {
+function* requireSchemaUsage(ctx: CatalogContext, schema: string | undefined): Steps<void> {
   const { oid, isSuperuser } = ctx.settings.config.user;
   if (schema !== undefined && !isSuperuser && !privilegesOfRole(ctx.roles, oid).canUse(schema)) {
     const isThere = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
@@ -93,7 +93,7 @@ function* requireSchemaUsage(ctx: SessionContext, schema: string | undefined): S
 
 /** Looks up a descriptor in `schema`, or in the search path. `name` is the catalog key name (see `keyNameOf`). */
 function findNamed(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   schema: string | undefined,
   name: string,
 ): Steps<Descriptor | undefined> {
@@ -105,7 +105,7 @@ function findNamed(
  * Looks up a type name for a statement that has no plan. The result is the lookup function that `resolveTypeName`
  * needs.
  */
-export function* typesFor(ctx: SessionContext, type: TypeName): Steps<FindType> {
+export function* typesFor(ctx: CatalogContext, type: TypeName): Steps<FindType> {
   if (isBuiltInType(type)) return NO_TYPES;
   const { schema, name } = type;
   yield* requireSchemaUsage(ctx, schema);
@@ -116,13 +116,13 @@ export function* typesFor(ctx: SessionContext, type: TypeName): Steps<FindType> 
 }
 
 /** Returns the type for an OID that a client sent, or undefined if no type has this OID. */
-export function* typeWithOid(ctx: SessionContext, oid: number): Steps<SqlType | undefined> {
+export function* typeWithOid(ctx: CatalogContext, oid: number): Steps<SqlType | undefined> {
   if (enumOidOf(oid) < FIRST_OBJECT_ID) return systemTypeOfOid(oid);
   const found = yield* withCatalog(ctx, (catalog) => catalog.byId(enumOidOf(oid)));
   return typeOrArray(found, oid);
 }
 
-export function* findTable(ctx: SessionContext, name: QualifiedName): Steps<TableDescriptor> {
+export function* findTable(ctx: CatalogContext, name: QualifiedName): Steps<TableDescriptor> {
   const shown = name.schema === undefined ? name.name : `${name.schema}.${name.name}`;
   const found = yield* findRelation(ctx, name.schema, name.name);
   if (found === undefined) throw undefinedTable(shown);
@@ -135,7 +135,7 @@ export function* findTable(ctx: SessionContext, name: QualifiedName): Steps<Tabl
  * if the command would have no work to do for it.
  */
 export function* resolveMaintenanceTargets(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   targets: readonly MaintenanceTarget[],
   found: (relation: RelationDescriptor) => void,
 ): Steps<void> {
@@ -163,7 +163,7 @@ export interface HistoricalCatalog {
  * lookups. An unknown name throws `CatalogMiss`. The caller then calls `lookUp` and plans again.
  */
 export class StatementNames implements CatalogNames, PrivilegesPort {
-  readonly #ctx: SessionContext;
+  readonly #ctx: CatalogContext & Pick<SessionContext, 'presentBlock'>;
   readonly #found = new Map<string, Descriptor | undefined>();
   /** Descriptors that came from the node's catalog cache and may therefore be stale. */
   readonly #fromCache = new Set<Descriptor>();
@@ -182,7 +182,11 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   readonly #asOf: number | undefined;
   readonly #namesByAsOf = new Map<number, StatementNames>();
 
-  constructor(ctx: SessionContext, past: readonly HistoricalCatalog[] = [], asOf?: number) {
+  constructor(
+    ctx: CatalogContext & Pick<SessionContext, 'presentBlock'>,
+    past: readonly HistoricalCatalog[] = [],
+    asOf?: number,
+  ) {
     this.#ctx = ctx;
     this.#epoch = ctx.shared.catalogCache.epoch;
     this.#historicalCatalogs = past;
@@ -485,21 +489,24 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 }
 
-export function isCurrentDatabase({ roles, shared }: SessionContext, name: string): boolean {
+export function isCurrentDatabase(
+  { roles, shared }: SessionWith<'roles' | 'shared.catalogCache'>,
+  name: string,
+): boolean {
   return databaseNamed(roles, name)?.oid === shared.catalogCache.database;
 }
 
 /** Returns the sequence lookups for `nextval` and related functions, which take SQL identifiers in a string. */
-export function sequenceNames(ctx: SessionContext): SequenceNames {
+export function sequenceNames(ctx: CatalogContext): SequenceNames {
   let names = SEQUENCE_NAMES.get(ctx);
   if (names === undefined) SEQUENCE_NAMES.set(ctx, (names = newSequenceNames(ctx)));
   return names;
 }
 
 /** Every statement needs its session's lookups, and creating generator functions is slow. */
-const SEQUENCE_NAMES = new WeakMap<SessionContext, SequenceNames>();
+const SEQUENCE_NAMES = new WeakMap<CatalogContext, SequenceNames>();
 
-function newSequenceNames(ctx: SessionContext): SequenceNames {
+function newSequenceNames(ctx: CatalogContext): SequenceNames {
   const isCurrent = (database: string): boolean => isCurrentDatabase(ctx, database);
   return {
     *sequence(name: string): Steps<KnownSequence> {
@@ -565,7 +572,7 @@ function newSequenceNames(ctx: SessionContext): SequenceNames {
 }
 
 /** Throws the error for a schema that the user cannot use: permission denied if it exists, and 3F000 otherwise. */
-function* throwSchemaError(ctx: SessionContext, schema: string): Steps<void> {
+function* throwSchemaError(ctx: CatalogContext, schema: string): Steps<void> {
   yield* requireSchemaUsage(ctx, schema);
   throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
 }

@@ -21,7 +21,7 @@ import { keyText } from '../../exec/constraints/constraint-details.ts';
 import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder, keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, PrivilegeContext, SessionWith } from '../session-context.ts';
 import type { BlockStatement } from './block-statement.ts';
 import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
@@ -47,7 +47,11 @@ interface Explanation {
   readonly advice?: string | undefined;
 }
 
-export function explainConflict(ctx: SessionContext, failure: SqlError): SqlError {
+export function explainConflict(
+  ctx: PrivilegeContext &
+    SessionWith<'statement' | 'shared.catalogCache' | 'shared.statementCounts'>,
+  failure: SqlError,
+): SqlError {
   const { cause } = failure;
   const table = cachedTable(ctx.shared, conflictTableId(failure));
   const reader = readerOf(failure);
@@ -77,7 +81,7 @@ export function explainConflict(ctx: SessionContext, failure: SqlError): SqlErro
 }
 
 function explanationOf(
-  ctx: SessionContext,
+  ctx: PrivilegeContext & SessionWith<'statement' | 'shared.catalogCache'>,
   { key, read, tableIds }: ReadConflict,
   reader: BlockStatement | undefined,
 ): Explanation {
@@ -110,7 +114,10 @@ function explanationOf(
   return { what: `${changed} scanned ${whole}.`, advice: ADVICE.table };
 }
 
-function unknownRead(ctx: SessionContext, tableIds: readonly number[]): Explanation {
+function unknownRead(
+  ctx: SessionWith<'shared.catalogCache'>,
+  tableIds: readonly number[],
+): Explanation {
   const what =
     'Another transaction changed data that this transaction read or wrote. The exact place is not known.';
   if (tableIds.length === 0) return { what };
@@ -119,7 +126,7 @@ function unknownRead(ctx: SessionContext, tableIds: readonly number[]): Explanat
   return { what: `${what} This transaction read ${names.join(', ')}.` };
 }
 
-function outsideTables({ shared }: SessionContext, key: Key): Explanation {
+function outsideTables({ shared }: SessionWith<'shared.catalogCache'>, key: Key): Explanation {
   const changed = (object: string): string =>
     `Another transaction changed ${object} after this transaction read it.`;
   if (spanContains(shared.catalogCache.keys.span('sequences'), key)) {
@@ -140,13 +147,16 @@ function hasHiddenKey({ columns }: TableDescriptor, index: IndexDescriptor): boo
   );
 }
 
-function tableName(ctx: SessionContext, id: number): string {
+function tableName(ctx: SessionWith<'shared.catalogCache'>, id: number): string {
   const table = cachedTable(ctx.shared, id);
   return table === undefined ? `the table with OID ${id}` : `table "${table.name}"`;
 }
 
 /** Applications log their errors, so a statement that may contain a password is shown without its constants. */
-function shownText({ shared }: SessionContext, { text }: BlockStatement): string {
+function shownText(
+  { shared }: SessionWith<'shared.statementCounts'>,
+  { text }: BlockStatement,
+): string {
   return /\bpassword\b/i.test(text) ? shared.statementCounts.normalized(text).text : text.trim();
 }
 
@@ -156,7 +166,7 @@ function shownText({ shared }: SessionContext, { text }: BlockStatement): string
  * must be allowed to read the key too.
  */
 function visibleKey(
-  ctx: SessionContext,
+  ctx: PrivilegeContext & Pick<SessionContext, 'statement'>,
   reader: BlockStatement,
   { table, index, key }: { table: TableDescriptor; index: IndexDescriptor; key: Key },
 ): string | undefined {
@@ -186,7 +196,10 @@ function visibleKey(
  * Loads the table of a conflict into the node's cache, so that it can be named. A block that changes the schema reads
  * descriptors without caching them. If the catalog is unavailable, the table stays unnamed.
  */
-export function* cacheConflictTable(ctx: SessionContext, error: unknown): Steps<void> {
+export function* cacheConflictTable(
+  ctx: SessionWith<'signal' | 'shared.catalogCache' | 'shared.kv'>,
+  error: unknown,
+): Steps<void> {
   const { kv, catalogCache } = ctx.shared;
   const id = isSerializationFailure(error) ? conflictTableId(error) : undefined;
   if (id === undefined || catalogCache.byId(id) !== undefined) return;

@@ -19,11 +19,15 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { withNames } from '../run/binding.ts';
 import { inStages } from '../run/long-texts.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, SessionWith } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { StatementNames } from '../table-lookup.ts';
 import { PlanDependencies } from '../run/plan-dependencies.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+
+type ValidityContext = SessionWith<
+  'block' | 'options' | 'settings' | 'temporary' | 'shared.catalogCache'
+>;
 
 interface Basis {
   readonly searchPath: readonly string[];
@@ -93,7 +97,7 @@ export function* planCacheable(
   return { value: plan, basis: basisOf(ctx, names, plan) };
 }
 
-function basisOf(ctx: SessionContext, names: StatementNames, plan?: Plan): Basis {
+function basisOf(ctx: ValidityContext, names: StatementNames, plan?: Plan): Basis {
   const catalog = ctx.block?.catalog;
   const { isInUse, version } = ctx.temporary;
   const madeWith = [...(plan?.tables ?? []), ...(plan?.views ?? []), ...names.others];
@@ -117,7 +121,7 @@ export function isBuiltIn({ basis }: CachedBinding<unknown>): boolean {
   return areNamesBuiltIn && !usesObjects;
 }
 
-export function isBindingValid(ctx: SessionContext, held: CachedBinding<unknown>): boolean {
+export function isBindingValid(ctx: ValidityContext, held: CachedBinding<unknown>): boolean {
   const { settings, block, shared, temporary } = ctx;
   const basis = held.basis as Basis;
   const { dependencies, usesObjects, mark } = basis;

@@ -26,6 +26,7 @@ import type { BufferedInserts } from './buffered-inserts.ts';
 import { nameRemover } from '../../binder/named-oids.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
+import type { ExecutionContext } from '../run/execution.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -97,7 +98,7 @@ function notVolatile(command: string): SqlError {
 
 /** Runs a single-row statement on its fast path. Returns undefined if the plan has none. */
 function* onOneRow(
-  ctx: SessionContext,
+  ctx: ExecutionContext,
   { pointRead, rowWrite, columns }: Plan,
   { parameters }: NestedStatement<Plan>,
   { evalContext, reads }: RunOptions,
@@ -159,7 +160,7 @@ class FewRows implements NestedRows {
 class StreamedRows implements NestedRows {
   readonly columns: NestedRows['columns'];
   readonly changed: number | undefined;
-  readonly #ctx: SessionContext;
+  readonly #ctx: Pick<SessionContext, 'scratch' | 'settings'>;
   readonly #stream: RowStream;
   readonly #removeNames: ((row: Row) => Row) | undefined;
   /** The rows that were still unread when the transaction ended. */
@@ -167,7 +168,7 @@ class StreamedRows implements NestedRows {
   #at = 0;
 
   constructor(
-    ctx: SessionContext,
+    ctx: Pick<SessionContext, 'scratch' | 'settings'>,
     stream: RowStream,
     columns: NestedRows['columns'],
     changed: number | undefined,
@@ -203,7 +204,7 @@ class StreamedRows implements NestedRows {
 
 /** Runs a utility statement, that is, one without a query plan. */
 export function* runUtility(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'pin' | 'sequences' | 'settings' | 'sink'>,
   runner: Pick<Runner, 'run'>,
   statement: NestedStatement<Plan>,
   { isVolatile, inserts }: Caller,
@@ -247,10 +248,10 @@ export function* runUtility(
 class CollectingSink implements ResultSink {
   given: readonly ResultColumn[] | undefined;
   readonly rows: Row[] = [];
-  readonly #ctx: SessionContext;
+  readonly #ctx: Pick<SessionContext, 'settings' | 'sink'>;
   readonly #budget: MemoryBudget;
 
-  constructor(ctx: SessionContext) {
+  constructor(ctx: Pick<SessionContext, 'settings' | 'sink'>) {
     this.#ctx = ctx;
     this.#budget = new MemoryBudget('function', ctx.settings.config);
   }

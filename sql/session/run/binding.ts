@@ -2,7 +2,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, CatalogContext } from '../session-context.ts';
 import type { HistoricalCatalog } from '../table-lookup.ts';
 import { StatementNames } from '../table-lookup.ts';
 import { fallBackToHistoricalSchema } from './historical-reads.ts';
@@ -13,7 +13,7 @@ import { retryBinding } from '../../catalog/binding-retry.ts';
  * the catalogs of the statement's AS OF SYSTEM TIME clauses.
  */
 export function* withNames<T>(
-  ctx: SessionContext,
+  ctx: CatalogContext & Pick<SessionContext, 'presentBlock'>,
   attempt: (names: StatementNames) => Steps<T>,
   then: readonly HistoricalCatalog[] = [],
 ): Steps<{ readonly value: T; readonly names: StatementNames }> {

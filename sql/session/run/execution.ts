@@ -4,15 +4,26 @@ import type { KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { SessionContext } from '../session-context.ts';
+import type {
+  SessionContext,
+  CatalogContext,
+  SessionWith,
+  YieldContext,
+} from '../session-context.ts';
 import { openSystemRows } from '../system-rows.ts';
 import type { Execution, HistoricalSource } from '../../plan/execution.ts';
+
+export type ExecutionContext = CatalogContext &
+  YieldContext &
+  SessionWith<
+    'kvOfPlans' | 'openSystemRows' | 'presentBlock' | 'related' | 'shared.systemCatalogs'
+  >;
 
 /** How long DDL waits for other schema changes when `lock_timeout` is not set. */
 const DDL_LOCK_TIMEOUT_MS = 10000;
 
 export function executionOf(
-  ctx: SessionContext,
+  ctx: ExecutionContext,
   statement: {
     readonly parameters: readonly Datum[];
     readonly evalContext: EvalContext;
@@ -47,7 +58,9 @@ export function executionOf(
  * Gives a historical transaction access to current data, for row security policies. The source is created on first use,
  * because most statements have no policy that reads a table.
  */
-function presentOf(ctx: SessionContext): Execution['present'] {
+function presentOf(
+  ctx: CatalogContext & SessionWith<'presentBlock' | 'shared.systemCatalogs'>,
+): Execution['present'] {
   let source: HistoricalSource | undefined;
   return () => {
     const { txn, catalog } = must(ctx.presentBlock());
@@ -57,13 +70,13 @@ function presentOf(ctx: SessionContext): Execution['present'] {
   };
 }
 
-export function execPorts(ctx: SessionContext): ExecPorts {
+export function execPorts(ctx: YieldContext & Pick<SessionContext, 'settings'>): ExecPorts {
   const { workMemBytes } = ctx.settings.config;
   const { signal, scratch, pause, slice } = ctx;
   return { signal, workMemBytes, scratch, pause, slice };
 }
 
-export function lockOptions(ctx: SessionContext): LockOptions {
+export function lockOptions(ctx: Pick<SessionContext, 'settings'>): LockOptions {
   return {
     strength: 'update',
     wait: 'block',
@@ -71,7 +84,7 @@ export function lockOptions(ctx: SessionContext): LockOptions {
   };
 }
 
-export function schemaLockOptions(ctx: SessionContext): LockOptions {
+export function schemaLockOptions(ctx: Pick<SessionContext, 'settings'>): LockOptions {
   const { lockTimeoutMs } = ctx.settings.config;
   return {
     ...lockOptions(ctx),

@@ -70,7 +70,10 @@ function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatem
 }
 
 /** In a failed transaction block, rejects every statement except COMMIT, ROLLBACK and ROLLBACK TO SAVEPOINT. */
-export function checkFailed(ctx: SessionContext, parsed: ParsedStatement | undefined): void {
+export function checkFailed(
+  ctx: Pick<SessionContext, 'block'>,
+  parsed: ParsedStatement | undefined,
+): void {
   if (ctx.block?.isFailed !== true) return;
   if (parsed === undefined || !statementKind(parsed.statement.kind).isAllowedInFailedBlock) {
     throw inFailedTransaction();
@@ -78,7 +81,7 @@ export function checkFailed(ctx: SessionContext, parsed: ParsedStatement | undef
 }
 
 export function bindPortal(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'block' | 'portals' | 'prepared'>,
   source: {
     readonly portal: string;
     readonly statement: string;
@@ -90,7 +93,7 @@ export function bindPortal(
   ctx.portals.add(new Portal(source.portal, prepared, source.parameters));
 }
 
-export function requirePortal(ctx: SessionContext, name: string): Portal {
+export function requirePortal(ctx: Pick<SessionContext, 'portals'>, name: string): Portal {
   const portal = ctx.portals.get(name);
   if (portal !== undefined) return portal;
   throw new SqlError(SQLSTATE.INVALID_CURSOR_NAME, `portal "${name}" does not exist`);

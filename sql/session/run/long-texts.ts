@@ -8,20 +8,23 @@ import { runToCompletion } from '../../../src/base/work.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { SLICE_MS } from '../../exec/time-slice.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
-import type { SessionContext } from '../session-context.ts';
 import { parseInParts } from '../../parser/parse.ts';
 import { CACHED_LENGTH_MAX } from './statement-cache.ts';
+import type { SessionWith, YieldContext } from '../session-context.ts';
 
 const LONG_LENGTH = 1024;
 
-export function* parsedText(ctx: SessionContext, text: string): Steps<readonly ParsedStatement[]> {
+export function* parsedText(
+  ctx: YieldContext & SessionWith<'shared.statements'>,
+  text: string,
+): Steps<readonly ParsedStatement[]> {
   // The time slice begins at the first call of `spentMs`. Start it now, so that it includes the parsing.
   if (text.length > LONG_LENGTH) ctx.slice.spentMs();
   if (text.length <= CACHED_LENGTH_MAX) return ctx.shared.statements.parse(text);
   return yield* new Yielder(ctx).through(parseInParts(text));
 }
 
-export function* inStages<T>(ctx: SessionContext, text: string, work: Work<T>): Steps<T> {
+export function* inStages<T>(ctx: YieldContext, text: string, work: Work<T>): Steps<T> {
   if (text.length <= LONG_LENGTH) return runToCompletion(work);
   const yielder = new Yielder(ctx);
   if (ctx.slice.spentMs() >= SLICE_MS) {

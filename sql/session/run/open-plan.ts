@@ -77,7 +77,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   }
 }
 
-export function checkReadOnly(ctx: SessionContext, plan: Plan): void {
+export function checkReadOnly(ctx: Pick<SessionContext, 'block' | 'temporary'>, plan: Plan): void {
   if (plan.isReadOnly || ctx.block?.isReadOnly !== true) return;
   // A read-only transaction may write to temporary tables. Sequences are checked separately, when a value is taken.
   if (plan.changesOnlyTemporary && ctx.temporary.isInUse) return;

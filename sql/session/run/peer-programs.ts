@@ -34,14 +34,14 @@ const WORK_MEM_BYTES = 1 << 20;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 
 export class PeerPrograms {
-  readonly #shared: SharedState;
+  readonly #shared: Pick<SharedState, 'callRunner' | 'databases' | 'kv' | 'statements'>;
   readonly #evalContext: EvalContext;
   readonly #planning = new Set<string>();
   /** Plan keys that could not be planned, each with the table version that it was sent for. */
   readonly #unplannable = new LruCache<string, TableFence>(UNPLANNABLE_MAX);
   readonly #signal = new AbortController().signal;
 
-  constructor(shared: SharedState) {
+  constructor(shared: Pick<SharedState, 'callRunner' | 'databases' | 'kv' | 'statements'>) {
     this.#shared = shared;
     this.#evalContext = shared.callRunner === undefined ? NO_SESSION : leaderContext();
   }

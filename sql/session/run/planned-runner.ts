@@ -27,7 +27,7 @@ import { Yielder } from '../../exec/operator.ts';
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, SessionWith, YieldContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { privilegesKey } from '../settings/settings.ts';
 import { restarting } from './statement-restart.ts';
@@ -446,7 +446,7 @@ function emptyTag(plan: Plan | undefined): string {
 }
 
 /** Returns the remaining rows of a statement that has run on a single-row route. There are none. */
-function exhausted(ctx: SessionContext, plan: Plan): Opened {
+function exhausted(ctx: YieldContext & SessionWith<'shared.memory'>, plan: Plan): Opened {
   const running = { rows: new RowsOperator([]), tag: () => emptyTag(plan) };
   const rows = new RowStream(running, ctx.shared.memory.share(), new Yielder(ctx));
   return { rows, columns: plan.columns, plan };

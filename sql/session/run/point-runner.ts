@@ -35,7 +35,7 @@ import { unitAt } from './statement-retry.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import type { StatementStart } from './statement-restart.ts';
 import { canRestart, forgetUnobservedReads, rewind } from './statement-restart.ts';
-import type { RowRoute, MessageContext } from './statement-route.ts';
+import type { RowRoute, MessageContext, RouteContext } from './statement-route.ts';
 import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
 import { abandonBlock, commitBlock, endCommitted } from '../statements/transaction-statements.ts';
 import { recordPointStatement, msSince } from '../stats/record-statement.ts';
@@ -340,7 +340,7 @@ function attempt(
  * Returns a fast-path call for a prepared statement, if the plan that it last ran with is still valid and allows one.
  */
 export function pointCallOf(
-  ctx: SessionContext,
+  ctx: RouteContext,
   { prepared: { ready }, parameters }: Pick<Portal, 'prepared' | 'parameters'>,
   surroundings: Pick<MessageContext, 'isAlone'>,
   maxRows: number,

@@ -10,12 +10,14 @@ import type { RelatedTables } from '../../exec/constraints/referential-ports.ts'
 import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { SessionContext } from '../session-context.ts';
 import { withCatalog } from '../table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
+import type { CatalogContext, SessionWith } from '../session-context.ts';
 
-export function relatedTables(ctx: SessionContext): RelatedTables {
+export function relatedTables(
+  ctx: CatalogContext & SessionWith<'routines' | 'triggers' | 'shared.planner'>,
+): RelatedTables {
   const { planner, catalogCache } = ctx.shared;
   const { triggers } = ctx;
   return {

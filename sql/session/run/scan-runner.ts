@@ -24,7 +24,7 @@ import { SessionState } from '../session-state.ts';
 /** Memory limit of a fragment. One that needs more produces too much intermediate data to be worth running here. */
 const WORK_MEM_BYTES = 8 << 20;
 
-export function scanRunner(shared: SharedState): ScanRunner {
+export function scanRunner(shared: Pick<SharedState, 'databases'>): ScanRunner {
   return async (program, rows, signal) => {
     try {
       const decoded = decodeProgram(program);

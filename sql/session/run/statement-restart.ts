@@ -14,10 +14,10 @@ import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CatalogMark } from '../../catalog/txn-catalog.ts';
-import type { SessionContext } from '../session-context.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
 import { cancellationOf } from '../../../src/base/cancellation.ts';
+import type { SessionWith } from '../session-context.ts';
 
 const RESTARTS_MAX = 20;
 
@@ -36,7 +36,9 @@ const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCou
  * schema.
  */
 export function* restarting<T>(
-  ctx: SessionContext,
+  ctx: SessionWith<
+    'advisory' | 'block' | 'recorder' | 'signal' | 'shared.catalogCache' | 'shared.env'
+  >,
   attempt: () => Steps<T>,
   isWriting: () => boolean = () => false,
 ): Steps<T> {
@@ -77,7 +79,7 @@ export function canRestart(error: unknown): error is KvError {
  * snapshot.
  */
 export function rewind(
-  ctx: SessionContext,
+  ctx: SessionWith<'advisory' | 'block' | 'shared.catalogCache' | 'shared.env'>,
   error: KvError,
   schema: 'newest' | 'snapshot' | 'moved',
   { mark, catalogMark }: StatementStart = BLOCK_START,
@@ -104,7 +106,10 @@ export function rewind(
 /**
  * Returns whether the snapshot has an older schema than the node's cache, which can happen in a historical transaction.
  */
-function isSnapshotSchemaOlder(error: KvError, { block, shared }: SessionContext): boolean {
+function isSnapshotSchemaOlder(
+  error: KvError,
+  { block, shared }: SessionWith<'block' | 'shared.catalogCache'>,
+): boolean {
   if (block?.asOf === undefined || !(error instanceof SchemaMismatch)) return false;
   return error.foundVersion < (shared.catalogCache.byId(error.tableId)?.version ?? 0);
 }

@@ -14,6 +14,12 @@ import type { ResultSink } from '../session-api.ts';
 import type { SettingsMark } from '../settings/settings.ts';
 import type { BlockStart } from '../block-marks.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
+import type { ConflictRecords } from '../stats/record-conflict.ts';
+
+type RetryContext = Pick<
+  SessionContext,
+  'beginBlock' | 'block' | 'contention' | 'leaveBlock' | 'settings' | 'signal' | 'statement'
+> & { readonly shared: ConflictRecords };
 
 const RETRIES_MAX = 10;
 const RETRY_MS = 5000;
@@ -21,7 +27,7 @@ const RETRY_MS = 5000;
 export class RetryUnit {
   /** Index of the unit's first statement in the message. */
   readonly index: number;
-  readonly #ctx: SessionContext;
+  readonly #ctx: RetryContext;
   readonly #settings: SettingsMark;
   /** The still unused transaction block that the unit continues. Undefined if the unit starts outside a block. */
   readonly #block: TransactionBlock | undefined;
@@ -35,7 +41,7 @@ export class RetryUnit {
    */
   isPinned = false;
 
-  constructor(ctx: SessionContext, index: number) {
+  constructor(ctx: RetryContext, index: number) {
     this.index = index;
     this.#ctx = ctx;
     this.#settings = ctx.settings.mark();
@@ -80,6 +86,6 @@ export class RetryUnit {
  * Returns the retry unit that starts at statement `index`, or undefined if the transaction has already done work that
  * cannot be replayed.
  */
-export function unitAt(ctx: SessionContext, index: number): RetryUnit | undefined {
+export function unitAt(ctx: RetryContext, index: number): RetryUnit | undefined {
   return ctx.block === undefined || ctx.block.isFresh ? new RetryUnit(ctx, index) : undefined;
 }

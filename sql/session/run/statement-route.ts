@@ -10,7 +10,11 @@ import type { Counters } from '../../../src/base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { UTF8 } from '../../types/text/encoding.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, PrivilegeContext, SessionWith } from '../session-context.ts';
+
+export type RouteContext = SessionWith<
+  'block' | 'roles' | 'routines' | 'settings' | 'temporary' | 'shared.leaderRuns'
+>;
 
 /** The fast paths for a single-row statement. */
 export type RowRoute =
@@ -47,13 +51,13 @@ export interface MessageContext {
 
 export const ONLY_STATEMENT: MessageContext = { isAlone: true, isSuspending: false };
 
-export function routeOf(ctx: SessionContext, plan: Plan, surroundings: MessageContext): Route {
+export function routeOf(ctx: RouteContext, plan: Plan, surroundings: MessageContext): Route {
   return rowRouteOf(ctx, plan, surroundings) ?? planRouteOf(ctx, plan, surroundings);
 }
 
 /** Returns the fast path for a single-row statement, or undefined if it must run through the plan's operators. */
 export function rowRouteOf(
-  ctx: SessionContext,
+  ctx: RouteContext,
   plan: Plan,
   { isAlone }: Pick<MessageContext, 'isAlone'>,
 ): RowRoute | undefined {
@@ -86,7 +90,9 @@ export function rowRouteOf(
  * Whether triggers behave at the leader as they would in this session. The leader runs them in autocommit mode, with
  * default settings and without checking EXECUTE on built-in functions (program-triggers.ts).
  */
-function mayFireAtLeader(ctx: SessionContext): boolean {
+function mayFireAtLeader(
+  ctx: PrivilegeContext & Pick<SessionContext, 'block' | 'routines' | 'temporary'>,
+): boolean {
   const { isReplica, user } = ctx.settings.config;
   if (ctx.block !== undefined || isReplica || ctx.temporary.isInUse) return false;
   if (ctx.routines.options.extraChecks.size > 0) return false;
@@ -109,7 +115,7 @@ export function isPartOfLoad(block: SessionContext['block'], { command, tables }
 }
 
 export function planRouteOf(
-  { block }: SessionContext,
+  { block }: Pick<SessionContext, 'block'>,
   { isLatestRead }: Plan,
   { isAlone, isSuspending, needsSnapshot = false }: MessageContext,
 ): PlanRoute {
@@ -129,6 +135,6 @@ const COUNTERS = {
   block: 'routeBlock',
 } as const satisfies Record<Route, keyof Counters>;
 
-export function countRoute({ shared }: SessionContext, route: Route, count = 1): void {
+export function countRoute({ shared }: SessionWith<'shared.env'>, route: Route, count = 1): void {
   shared.env.counters[COUNTERS[route]] += count;
 }

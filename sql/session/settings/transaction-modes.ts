@@ -26,7 +26,7 @@ export function modeSettings(modes: TransactionModes): readonly (readonly [strin
 }
 
 /** Returns the modes of the current transaction, with which AND CHAIN starts the next one. */
-export function modesOf({ settings }: SessionContext): TransactionModes {
+export function modesOf({ settings }: Pick<SessionContext, 'settings'>): TransactionModes {
   return {
     isolation: settings.show('transaction_isolation') as TransactionModes['isolation'],
     readOnly: settings.show('transaction_read_only') === 'on',
@@ -35,7 +35,7 @@ export function modesOf({ settings }: SessionContext): TransactionModes {
 }
 
 export function applyModes(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'settings'>,
   block: TransactionBlock,
   modes: TransactionModes,
 ): void {
@@ -44,7 +44,7 @@ export function applyModes(
 
 /** Sets one transaction mode, or resets it to its default if `value` is undefined. */
 export function setMode(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'settings'>,
   block: TransactionBlock,
   name: string,
   value: string | undefined,

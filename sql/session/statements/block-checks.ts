@@ -8,7 +8,10 @@ import type { TransactionBlock } from '../transaction-block.ts';
  * Returns the explicit transaction block, or the transaction of the running routine. Otherwise fails with 25P01, naming
  * `statement`.
  */
-export function requireTransactionBlock(ctx: SessionContext, statement: string): TransactionBlock {
+export function requireTransactionBlock(
+  ctx: Pick<SessionContext, 'block' | 'routines'>,
+  statement: string,
+): TransactionBlock {
   const { block } = ctx;
   if (block !== undefined && (block.isExplicit || ctx.routines.isRunning)) return block;
   throw new SqlError(
@@ -17,7 +20,10 @@ export function requireTransactionBlock(ctx: SessionContext, statement: string):
   );
 }
 
-export function requireNoTransactionBlock(ctx: SessionContext, statement: string): void {
+export function requireNoTransactionBlock(
+  ctx: Pick<SessionContext, 'block'>,
+  statement: string,
+): void {
   if (ctx.block?.isExplicit === true) throw insideTransactionBlock(statement);
 }
 

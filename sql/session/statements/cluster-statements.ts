@@ -9,9 +9,9 @@ import { clusterReplicaCountOf } from '../../schema/storage-parameters.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { requireSuperuser } from './privilege-checks.ts';
+import type { PrivilegeContext, SessionWith } from '../session-context.ts';
 
 export const NODE_COLUMNS: readonly ResultColumn[] = [
   { name: 'node_id', type: INT4, tableId: 0, columnNumber: 0 },
@@ -23,7 +23,7 @@ export const NODE_COLUMNS: readonly ResultColumn[] = [
   { name: 'leaders', type: INT4, tableId: 0, columnNumber: 0 },
 ];
 
-export function* showNodes(ctx: SessionContext, sink: ResultSink): Steps<string> {
+export function* showNodes(ctx: SessionWith<'shared.kv'>, sink: ResultSink): Steps<string> {
   const nodes = yield* wait(ctx.shared.kv.cluster.showNodes());
   sink.columns(NODE_COLUMNS);
   for (const { nodeId, locality, isUp, address, state, replicas, leaders } of nodes) {
@@ -33,7 +33,7 @@ export function* showNodes(ctx: SessionContext, sink: ResultSink): Steps<string>
 }
 
 export function* alterCluster(
-  ctx: SessionContext,
+  ctx: PrivilegeContext & SessionWith<'block' | 'shared.kv'>,
   statement: AlterNode | AlterCluster,
 ): Steps<string> {
   requireSuperuser(ctx);

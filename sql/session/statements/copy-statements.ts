@@ -31,7 +31,12 @@ import type { HistoricalReads } from '../run/historical-reads.ts';
 import { planForHistoricalSchema } from '../run/historical-reads.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
 import { sourceOf } from '../run/planned-runner.ts';
-import type { SessionContext } from '../session-context.ts';
+import type {
+  SessionContext,
+  CatalogContext,
+  SessionWith,
+  YieldContext,
+} from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
@@ -52,6 +57,7 @@ import { isReg } from '../../binder/named-oids.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { expressionsOfWrite } from '../../plan/changes/write-calls.ts';
 import { requireExecutePrivilege, routineIdsOf } from '../../routines/execute-checks.ts';
+import type { ExecutionContext } from '../run/execution.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -116,7 +122,7 @@ interface CopyInto {
  * cannot restart after that.
  */
 function* currentTargetTable(
-  ctx: SessionContext,
+  ctx: CatalogContext & Pick<SessionContext, 'related'>,
   name: QualifiedName,
   references: ReferentialWork,
 ): Steps<Omit<CopyInto, 'references'>> {
@@ -137,7 +143,7 @@ function* currentTargetTable(
 }
 
 function* tableToCopy(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   name: QualifiedName,
   direction: 'from' | 'to',
 ): Steps<TableDescriptor> {
@@ -221,7 +227,7 @@ function* copyIn(
 
 /** Fails with 42501 unless the user may execute the functions that an INSERT of these columns would call. */
 function* requireExecuteOnInsert(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   into: CopyInto,
   ordinals: readonly number[],
   user: RolePrivileges | undefined,
@@ -239,7 +245,7 @@ function* requireExecuteOnInsert(
 }
 
 function* writerInto(
-  ctx: SessionContext,
+  ctx: CatalogContext & SessionWith<'routines' | 'triggers' | 'shared.planner'>,
   { table, tree, references, scope }: CopyInto & { readonly scope: ChangeScope },
   ordinals: readonly number[],
   format: SessionEvalContext,
@@ -386,7 +392,11 @@ class TableOutput implements Operator {
   readonly #cursor: KvCursor | undefined;
   readonly #yielder: Yielder;
 
-  constructor(ctx: SessionContext, table: TableDescriptor, ordinals: readonly number[]) {
+  constructor(
+    ctx: YieldContext & Pick<SessionContext, 'block' | 'settings'>,
+    table: TableDescriptor,
+    ordinals: readonly number[],
+  ) {
     const codec = codecOf(table);
     this.#ordinals = ordinals;
     this.#read = codec.readerOf(ordinals);
@@ -412,7 +422,7 @@ class TableOutput implements Operator {
 
 /** Reads a table for COPY TO by running a SELECT on it. */
 function* rowsByQuery(
-  ctx: SessionContext,
+  ctx: ExecutionContext,
   planned: PlannedRunner,
   { table, names }: { readonly table: TableDescriptor; readonly names: readonly string[] },
   evalContext: SessionEvalContext,

@@ -14,7 +14,7 @@ import { microsOf } from '../session-env.ts';
 import type { Opened } from '../run/planned-runner.ts';
 import { Portal } from '../run/portal.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, SessionWith, YieldContext } from '../session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
@@ -56,7 +56,7 @@ export function* declareCursor(
 }
 
 function cursorOf(
-  ctx: SessionContext,
+  ctx: YieldContext & SessionWith<'portals' | 'settings' | 'shared.memory'>,
   { rows, columns }: Pick<Opened, 'rows' | 'columns'>,
   keeping: Keeping,
   skips?: RowTest,
@@ -121,14 +121,14 @@ export function* fetchFrom(
  * Returns the columns that Describe reports for FETCH. Returns undefined for MOVE, or if the cursor does not exist yet.
  */
 export function fetchedColumns(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'portals'>,
   { isMove, name }: FetchCursor,
 ): readonly ResultColumn[] | undefined {
   const portal = isMove ? undefined : ctx.portals.get(name);
   return portal?.columns ?? portal?.prepared.description?.columns;
 }
 
-export function closeCursors(ctx: SessionContext, { name }: CloseCursor): string {
+export function closeCursors(ctx: Pick<SessionContext, 'portals'>, { name }: CloseCursor): string {
   if (name === undefined) {
     ctx.portals.closeIdle();
     return 'CLOSE CURSOR ALL';

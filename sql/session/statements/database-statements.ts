@@ -14,7 +14,7 @@ import type { SchemaEditor } from '../../schema/schema-change.ts';
 import { notAllowed } from '../backend-signals.ts';
 import type { ReportedSession } from '../peer-sessions.ts';
 import { allNodes, signalElsewhere, signalHere } from '../peer-sessions.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, PrivilegeContext, SessionWith } from '../session-context.ts';
 import type { RunMode, Job } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 import { insideTransactionBlock } from './block-checks.ts';
@@ -59,7 +59,10 @@ export function* runDatabaseStatement(
 }
 
 function* waitForOtherSessions(
-  ctx: SessionContext,
+  ctx: PrivilegeContext &
+    SessionWith<
+      'options' | 'signal' | 'shared.catalogCache' | 'shared.env' | 'shared.kv' | 'shared.sessions'
+    >,
   database: number,
   isForced: boolean,
 ): Steps<number> {
@@ -78,7 +81,10 @@ function* waitForOtherSessions(
 }
 
 /** Terminates the sessions. Privileges are checked for all of them first, so either all are terminated or none. */
-function* terminate(ctx: SessionContext, sessions: readonly ReportedSession[]): Steps<void> {
+function* terminate(
+  ctx: PrivilegeContext & SessionWith<'shared.catalogCache' | 'shared.kv' | 'shared.sessions'>,
+  sessions: readonly ReportedSession[],
+): Steps<void> {
   const { oid: role, isSuperuser } = ctx.settings.config.user;
   const privileges = privilegesOfRole(ctx.roles, role);
   for (const other of isSuperuser ? [] : sessions) {

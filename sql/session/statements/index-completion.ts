@@ -12,7 +12,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { fillIndex } from '../../exec/indexes/index-filler.ts';
 import type { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { execPorts } from '../run/execution.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, SessionWith } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
 import type { RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
@@ -20,7 +20,10 @@ import { commitBlock } from './transaction-statements.ts';
 /** Interval at which the build lock is renewed, in case it was lost in a leader failure. */
 const RENEW_MS = 200;
 
-function* isComplete({ shared, signal }: SessionContext, build: NamedBuild): Steps<boolean> {
+function* isComplete(
+  { shared, signal }: SessionWith<'signal' | 'shared.kv'>,
+  build: NamedBuild,
+): Steps<boolean> {
   const table = yield* newestById(shared.kv, build.tableId, signal);
   const index =
     table?.kind === 'table' ? table.indexes.find(({ name }) => name === build.name) : undefined;

@@ -6,7 +6,7 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned, readDescendants } from '../../catalog/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Analyze, Vacuum } from '../../parser/ast/ast-statement.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, CatalogContext } from '../session-context.ts';
 import { resolveMaintenanceTargets, withCatalog } from '../table-lookup.ts';
 import { mayMaintain, owns, ownsDatabase } from './privilege-checks.ts';
 import type { Job, RunMode } from '../run/job.ts';
@@ -59,7 +59,7 @@ export function* maintain(
  * are included.
  */
 function* storedTableIds(
-  ctx: SessionContext,
+  ctx: CatalogContext & Pick<SessionContext, 'warn'>,
   relations: readonly RelationDescriptor[],
   areNamed: boolean,
 ): Steps<number[]> {

@@ -13,17 +13,17 @@ import { functionOf } from '../../catalog/system/function-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { PrivilegeContext, SessionWith } from '../session-context.ts';
 
 /** Returns the user's privileges, or undefined for a superuser. */
-function nonSuperuserPrivileges({ settings, roles }: SessionContext): RolePrivileges | undefined {
+function nonSuperuserPrivileges({ settings, roles }: PrivilegeContext): RolePrivileges | undefined {
   const { oid, isSuperuser } = settings.config.user;
   return isSuperuser ? undefined : privilegesOfRole(roles, oid);
 }
 
 /** Checks INSERT for COPY FROM, or SELECT for COPY TO, on the columns in `ordinals`. */
 export function requireCopyPrivilege(
-  ctx: SessionContext,
+  ctx: PrivilegeContext,
   table: TableDescriptor,
   direction: 'from' | 'to',
   ordinals: readonly number[],
@@ -39,7 +39,7 @@ export function requireCopyPrivilege(
  * call it for any user.
  */
 export function requireExecutePrivilege(
-  ctx: SessionContext,
+  ctx: PrivilegeContext,
   name: string,
   types: readonly SqlType[],
 ): void {
@@ -53,7 +53,7 @@ export function requireExecutePrivilege(
  * Returns whether row security policies filter the table for this user. Fails with 42501 if they would and
  * `row_security` is off.
  */
-export function isFilteredForSession(ctx: SessionContext, table: TableDescriptor): boolean {
+export function isFilteredForSession(ctx: PrivilegeContext, table: TableDescriptor): boolean {
   return isFilteredByRowSecurity(table, nonSuperuserPrivileges(ctx), ctx.settings.config);
 }
 
@@ -62,7 +62,7 @@ export function isFilteredForSession(ctx: SessionContext, table: TableDescriptor
  * modifies the table.
  */
 export function requireLockPrivilege(
-  ctx: SessionContext,
+  ctx: PrivilegeContext,
   table: TableDescriptor,
   mode: string,
 ): void {
@@ -76,15 +76,15 @@ export function requireLockPrivilege(
   }
 }
 
-export function requireOwner(ctx: SessionContext, relation: RelationDescriptor): void {
+export function requireOwner(ctx: PrivilegeContext, relation: RelationDescriptor): void {
   if (!owns(ctx, relation)) throw notOwner(relation.kind, relation.name);
 }
 
-export function owns(ctx: SessionContext, relation: RelationDescriptor): boolean {
+export function owns(ctx: PrivilegeContext, relation: RelationDescriptor): boolean {
   return nonSuperuserPrivileges(ctx)?.owns(relation) !== false;
 }
 
-export function ownsDatabase(ctx: SessionContext): boolean {
+export function ownsDatabase(ctx: PrivilegeContext & SessionWith<'shared.catalogCache'>): boolean {
   const database = ownedObject(ctx.roles, 'd', ctx.shared.catalogCache.database);
   return nonSuperuserPrivileges(ctx)?.owns(database) !== false;
 }
@@ -94,7 +94,7 @@ export function ownsDatabase(ctx: SessionContext): boolean {
  * relation.
  */
 export function mayMaintain(
-  ctx: SessionContext,
+  ctx: PrivilegeContext & SessionWith<'warn' | 'shared.catalogCache'>,
   relation: RelationDescriptor,
   command: 'vacuum' | 'analyze',
 ): boolean {
@@ -104,13 +104,13 @@ export function mayMaintain(
   return false;
 }
 
-export function requireCheckpointPrivilege(ctx: SessionContext): void {
+export function requireCheckpointPrivilege(ctx: PrivilegeContext): void {
   if (nonSuperuserPrivileges(ctx)?.hasPrivilegesOf(CHECKPOINT) !== false) return;
   throw notSuperuser('or have privileges of pg_checkpoint to do CHECKPOINT');
 }
 
 /** Requires a superuser for commands on ranges and nodes, which have no matching privilege in PostgreSQL. */
-export function requireSuperuser(ctx: SessionContext): void {
+export function requireSuperuser(ctx: PrivilegeContext): void {
   if (nonSuperuserPrivileges(ctx) !== undefined) throw notSuperuser('to move ranges');
 }
 

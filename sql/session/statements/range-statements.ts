@@ -31,7 +31,12 @@ import { INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
+import type {
+  SessionContext,
+  CatalogContext,
+  PrivilegeContext,
+  SessionWith,
+} from '../session-context.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 import type { AlterTable, ShowRanges } from '../../parser/ast/ast-schema.ts';
 import type { Job } from '../run/job.ts';
@@ -53,7 +58,7 @@ export const RANGE_COLUMNS: readonly ResultColumn[] = [
 
 /** Runs SHOW RANGES for one table, or for the whole cluster if `table` is undefined. */
 export function* showRanges(
-  ctx: SessionContext,
+  ctx: CatalogContext,
   statement: ShowRanges,
   sink: ResultSink,
 ): Steps<string> {
@@ -79,7 +84,7 @@ export function* showRanges(
   return 'SHOW';
 }
 
-function* leaderPreferences(ctx: SessionContext): Steps<LeaderPreferences> {
+function* leaderPreferences(ctx: SessionWith<'signal' | 'shared.kv'>): Steps<LeaderPreferences> {
   const txn = ctx.shared.kv.begin({ txnMaxBytes: 1, signal: ctx.signal });
   try {
     return decodePreferences(yield* wait(txn.get(LEADER_PREFERENCES_KEY, undefined)));
@@ -94,7 +99,7 @@ function formatPreference(places: readonly string[] | undefined): string | null 
 }
 
 export function* transferLeader(
-  ctx: SessionContext,
+  ctx: PrivilegeContext & SessionWith<'signal' | 'warn' | 'shared.kv'>,
   statement: { readonly rangeId: number; readonly nodeId: number },
 ): Steps<string> {
   requireSuperuser(ctx);
@@ -126,7 +131,7 @@ export function* transferLeader(
 
 /** Splits a table's ranges. Each row gives values for the leading columns of the primary key. */
 function* splitTable(
-  ctx: SessionContext,
+  ctx: SessionWith<'signal' | 'shared.kv'>,
   table: TableDescriptor,
   rows: readonly (readonly Datum[])[],
 ): Steps<string> {
@@ -150,7 +155,7 @@ function* splitTable(
 }
 
 function rangeRow(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'settings'>,
   range: RangeOverview,
   table: TableDescriptor | undefined,
 ): Datum[] {

@@ -25,11 +25,15 @@ import { requireNoTransactionBlock } from './block-checks.ts';
 const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
 
 /** Opens the implicit transaction of a multi-statement message, so that an error in a later statement undoes this one. */
-export function joinMessage(ctx: SessionContext, { isAlone }: RunMode): void {
+export function joinMessage(ctx: Pick<SessionContext, 'ensureBlock'>, { isAlone }: RunMode): void {
   if (!isAlone) ctx.ensureBlock();
 }
 
-export function setVariable(ctx: SessionContext, statement: SetVariable, mode: RunMode): string {
+export function setVariable(
+  ctx: Pick<SessionContext, 'block' | 'ensureBlock' | 'notice' | 'settings'>,
+  statement: SetVariable,
+  mode: RunMode,
+): string {
   joinMessage(ctx, mode);
   const isLocal = statement.scope === 'local';
   if (isLocal && ctx.block === undefined) {
@@ -45,7 +49,7 @@ export function setVariable(ctx: SessionContext, statement: SetVariable, mode: R
 
 /** Implements SET and `set_config()`. An undefined `value` resets the setting to its default. */
 export function changeSetting(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'block' | 'settings'>,
   name: string,
   value: string | undefined,
   isLocal: boolean,
@@ -77,7 +81,7 @@ export function changeSetting(
  * written.
  */
 export function settingOf(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'settings'>,
   change: SetVariable | ResetVariable,
 ): { readonly name: string; readonly value: string | undefined } {
   const given = change.name ?? '';
@@ -97,7 +101,7 @@ export function settingOf(
 }
 
 export function resetVariable(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'block' | 'ensureBlock' | 'settings'>,
   statement: ResetVariable,
   mode: RunMode,
 ): string {
@@ -108,7 +112,7 @@ export function resetVariable(
 }
 
 export function* showVariable(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'settings'>,
   statement: ShowVariable,
   sink: ResultSink,
 ): Steps<string> {
@@ -131,7 +135,22 @@ export function showColumns(statement: ShowVariable): readonly ResultColumn[] {
   return [textColumn(settingDefinition(statement.name)?.name ?? statement.name)];
 }
 
-export function* discard(ctx: SessionContext, statement: Discard, mode: RunMode): Steps<string> {
+export function* discard(
+  ctx: Pick<
+    SessionContext,
+    | 'advisory'
+    | 'block'
+    | 'ensureBlock'
+    | 'notifications'
+    | 'portals'
+    | 'prepared'
+    | 'sequences'
+    | 'settings'
+    | 'temporary'
+  >,
+  statement: Discard,
+  mode: RunMode,
+): Steps<string> {
   mode.pin();
   if (statement.what === 'all') {
     requireNoTransactionBlock(ctx, 'DISCARD ALL');
@@ -149,7 +168,7 @@ export function* discard(ctx: SessionContext, statement: Discard, mode: RunMode)
 }
 
 /** Drops all temporary objects. Like DROP, this is undone if the transaction rolls back. */
-function discardTemporary(ctx: SessionContext): void {
+function discardTemporary(ctx: Pick<SessionContext, 'ensureBlock' | 'temporary'>): void {
   if (!ctx.temporary.isInUse) return;
   ctx.ensureBlock();
   ctx.temporary.discard();

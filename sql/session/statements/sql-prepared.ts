@@ -112,7 +112,11 @@ export function* executedJob(runner: Runner, statement: Execute, job: Job): Step
   return parsed === undefined ? undefined : { text, parsed, parameters, prepared };
 }
 
-export function deallocate(ctx: SessionContext, statement: Deallocate, mode: RunMode): string {
+export function deallocate(
+  ctx: Pick<SessionContext, 'prepared'>,
+  statement: Deallocate,
+  mode: RunMode,
+): string {
   mode.pin();
   if (statement.name === undefined) {
     ctx.prepared.clear();

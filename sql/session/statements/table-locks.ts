@@ -13,7 +13,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
 import { requireLockPrivilege } from './privilege-checks.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, CatalogContext } from '../session-context.ts';
 import { findTable } from '../table-lookup.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { childIdsOf } from '../../catalog/inheritance-tree.ts';
@@ -30,7 +30,10 @@ const STRENGTHS: Readonly<Record<string, LockStrength>> = {
   'access exclusive': 'update',
 };
 
-export function* lockTables(ctx: SessionContext, statement: LockTable): Steps<string> {
+export function* lockTables(
+  ctx: CatalogContext & Pick<SessionContext, 'routines'>,
+  statement: LockTable,
+): Steps<string> {
   const block = requireTransactionBlock(ctx, 'LOCK TABLE');
   const { txn } = block;
   const strength = STRENGTHS[statement.mode];

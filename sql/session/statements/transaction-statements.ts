@@ -19,7 +19,7 @@ import type {
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext, SessionWith } from '../session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { changeSetting, joinMessage } from './setting-statements.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
@@ -28,6 +28,8 @@ import { dropAtCommit } from './temporary-statements.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { findSnapshot } from '../exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
+
+type RollbackContext = Pick<SessionContext, 'block' | 'leaveBlock' | 'portals' | 'settings'>;
 
 export function begin(
   ctx: SessionContext,
@@ -85,7 +87,7 @@ function readingAsOf(
 }
 
 function replaceWithHistorical(
-  ctx: SessionContext,
+  ctx: Pick<SessionContext, 'beginBlock' | 'settings'>,
   block: TransactionBlock,
   asOf: Timestamp,
 ): TransactionBlock {
@@ -127,17 +129,26 @@ export function* rollback(
   return 'ROLLBACK';
 }
 
-export function savepoint(ctx: SessionContext, name: string): string {
+export function savepoint(
+  ctx: Pick<SessionContext, 'block' | 'routines' | 'settings'>,
+  name: string,
+): string {
   requireTransactionBlock(ctx, 'SAVEPOINT').savepoint(name, ctx.settings);
   return 'SAVEPOINT';
 }
 
-export function releaseSavepoint(ctx: SessionContext, name: string): string {
+export function releaseSavepoint(
+  ctx: Pick<SessionContext, 'block' | 'routines' | 'settings'>,
+  name: string,
+): string {
   requireTransactionBlock(ctx, 'RELEASE SAVEPOINT').release(name, ctx.settings);
   return 'RELEASE';
 }
 
-export function* rollbackToSavepoint(ctx: SessionContext, name: string): Steps<string> {
+export function* rollbackToSavepoint(
+  ctx: Pick<SessionContext, 'block' | 'routines' | 'settings'>,
+  name: string,
+): Steps<string> {
   const block = requireTransactionBlock(ctx, 'ROLLBACK TO SAVEPOINT');
   block.rollbackTo(name, ctx.settings);
   ctx.settings.renewUser();
@@ -149,7 +160,10 @@ export function* rollbackToSavepoint(ctx: SessionContext, name: string): Steps<s
  * Returns the modes for the next transaction of AND CHAIN. In a failed block, modes set since the last savepoint or
  * BEGIN are undone, but modes inherited from an earlier chain are kept.
  */
-function modesForChain(ctx: SessionContext, block: TransactionBlock | undefined): TransactionModes {
+function modesForChain(
+  ctx: Pick<SessionContext, 'settings'>,
+  block: TransactionBlock | undefined,
+): TransactionModes {
   if (block?.isFailed !== true) return modesOf(ctx);
   const readOnly = block.wasReadOnlyAtSavepoint;
   if (readOnly !== undefined) return { ...modesOf(ctx), readOnly };
@@ -187,7 +201,20 @@ export function* setTransaction(
 }
 
 /** SET TRANSACTION SNAPSHOT */
-function* importSnapshot(ctx: SessionContext, id: string, sink: ResultSink): Steps<string> {
+function* importSnapshot(
+  ctx: SessionWith<
+    | 'beginBlock'
+    | 'block'
+    | 'notice'
+    | 'settings'
+    | 'signal'
+    | 'shared.catalogCache'
+    | 'shared.kv'
+    | 'shared.sessions'
+  >,
+  id: string,
+  sink: ResultSink,
+): Steps<string> {
   const { block } = ctx;
   if (block === undefined) {
     warn(ctx, sink, '25P01', 'SET TRANSACTION can only be used in transaction blocks');
@@ -247,7 +274,12 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
 }
 
 /** Cleans up the session's state after its transaction has committed. */
-export function endCommitted(ctx: SessionContext, block: TransactionBlock): void {
+export function endCommitted(
+  ctx: SessionWith<
+    'advisory' | 'contention' | 'leaveBlock' | 'portals' | 'settings' | 'shared.changes'
+  >,
+  block: TransactionBlock,
+): void {
   block.catalog.onCommitted();
   block.changes.addTo(ctx.shared.changes);
   block.releaseMemory();
@@ -262,14 +294,14 @@ export function endCommitted(ctx: SessionContext, block: TransactionBlock): void
  * Rolls back, and waits until the transaction's locks are released. A client that sees the transaction end may rely on
  * that.
  */
-export function* rollBackAndWait(ctx: SessionContext): Steps<void> {
+export function* rollBackAndWait(ctx: RollbackContext): Steps<void> {
   const { block } = ctx;
   abandonBlock(ctx);
   if (block !== undefined) yield* block.whenUnlocked();
 }
 
 /** Rolls back the transaction, including its changes to settings, without waiting for its locks to be released. */
-export function abandonBlock(ctx: SessionContext): void {
+export function abandonBlock(ctx: RollbackContext): void {
   const { block } = ctx;
   if (block === undefined) return;
   ctx.leaveBlock('ended');
@@ -280,7 +312,12 @@ export function abandonBlock(ctx: SessionContext): void {
   if (block.catalog.hasChanged) ctx.settings.renewUser();
 }
 
-function warn(ctx: SessionContext, sink: ResultSink, sqlState: SqlState, message: string): void {
+function warn(
+  ctx: Pick<SessionContext, 'notice'>,
+  sink: ResultSink,
+  sqlState: SqlState,
+  message: string,
+): void {
   ctx.notice(sink, { severity: 'WARNING', sqlState, message });
 }
 

@@ -1,13 +1,13 @@
 /** Builds the rows of `pg_stat_conflicts` by summing the statistics of all nodes that respond in time. */
 import type { SystemRow } from '../../catalog/system/system-row.ts';
-import type { SessionContext } from '../session-context.ts';
 import { microsOf } from '../session-env.ts';
 import type { ConflictStatsEntry } from './conflict-stats.ts';
 import { CONFLICT_EVENTS, addEntry } from './conflict-stats.ts';
+import type { SessionWith } from '../session-context.ts';
 
 /** `isSeen` returns whether the current user may see the statements of a role. */
 export async function conflictStatsRows(
-  { shared }: SessionContext,
+  { shared }: SessionWith<'shared.conflictCounts' | 'shared.kv'>,
   isSeen: (role: number) => boolean,
 ): Promise<Iterable<SystemRow>> {
   const answers = await shared.kv.askPeers({ kind: 'conflicts' });
@@ -32,7 +32,9 @@ export async function conflictStatsRows(
 }
 
 /** Implements `pg_stat_reset_conflicts()` on all nodes. */
-export async function resetConflictStats({ shared }: SessionContext): Promise<Iterable<SystemRow>> {
+export async function resetConflictStats({
+  shared,
+}: SessionWith<'shared.conflictCounts' | 'shared.kv'>): Promise<Iterable<SystemRow>> {
   shared.conflictCounts.reset();
   await shared.kv.askPeers({ kind: 'reset conflicts' });
   return [];

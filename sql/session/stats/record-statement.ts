@@ -3,9 +3,9 @@
  * enabled.
  */
 import type { Portal } from '../run/portal.ts';
-import type { SessionContext } from '../session-context.ts';
 import type { Job } from '../run/job.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
+import type { SessionWith } from '../session-context.ts';
 
 interface Spent {
   readonly ms: number;
@@ -15,13 +15,13 @@ interface Spent {
 /** Time and rows accumulated so far by portals that are suspended at their row limit. */
 const soFar = new WeakMap<Portal, Spent>();
 
-export function msSince({ shared }: SessionContext, startMs: number): number {
+export function msSince({ shared }: SessionWith<'shared.env'>, startMs: number): number {
   return shared.env.clock.monotonicMs() - startMs;
 }
 
 /** Records a single-row statement that ran on a fast path. */
 export function recordPointStatement(
-  ctx: SessionContext,
+  ctx: SessionWith<'settings' | 'shared.catalogCache' | 'shared.statementCounts'>,
   text: string,
   tag: string,
   ms: number,
@@ -34,7 +34,7 @@ export function recordPointStatement(
  * case the totals are kept until it completes.
  */
 export function recordJob(
-  ctx: SessionContext,
+  ctx: SessionWith<'prepared' | 'settings' | 'shared.catalogCache' | 'shared.statementCounts'>,
   { text, parsed, portal }: Job,
   { tag, maxRows, ms }: { tag: string | undefined; maxRows: number; ms: number },
 ): void {
@@ -52,7 +52,12 @@ export function recordJob(
   count(ctx, named?.text ?? text.slice(start, end), statistics === 'verbatim', spent);
 }
 
-function count(ctx: SessionContext, text: string, isVerbatim: boolean, { ms, rows }: Spent): void {
+function count(
+  ctx: SessionWith<'settings' | 'shared.catalogCache' | 'shared.statementCounts'>,
+  text: string,
+  isVerbatim: boolean,
+  { ms, rows }: Spent,
+): void {
   const { statementCounts, catalogCache } = ctx.shared;
   const user = ctx.settings.config.user.oid;
   statementCounts.add({ user, database: catalogCache.database, text, isVerbatim, ms, rows });

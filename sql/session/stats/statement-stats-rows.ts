@@ -5,7 +5,6 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
 import { DECIMAL_ZERO } from '../../types/numeric/decimal.ts';
 import { UNTRACKED_COLUMNS } from '../../functions/system/server-sets.ts';
-import type { SessionContext } from '../session-context.ts';
 import { microsOf } from '../session-env.ts';
 import type {
   StatementStatsFilter,
@@ -13,6 +12,7 @@ import type {
   NodeStatementStats,
 } from './statement-stats.ts';
 import { addTo, keyOf } from './statement-stats.ts';
+import type { SessionWith } from '../session-context.ts';
 
 const ZEROS: Readonly<Record<string, Datum>> = { int8: 0n, float8: 0, numeric: DECIMAL_ZERO };
 const UNTRACKED_ZEROS: SystemRow = Object.fromEntries(
@@ -22,7 +22,9 @@ const UNTRACKED_ZEROS: SystemRow = Object.fromEntries(
   ]),
 );
 
-async function statsOfAllNodes({ shared }: SessionContext): Promise<readonly NodeStatementStats[]> {
+async function statsOfAllNodes({
+  shared,
+}: SessionWith<'shared.kv' | 'shared.statementCounts'>): Promise<readonly NodeStatementStats[]> {
   if (!shared.statementCounts.isOn) {
     throw new SqlError(
       SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
@@ -42,7 +44,7 @@ async function statsOfAllNodes({ shared }: SessionContext): Promise<readonly Nod
  * Returns the rows of `pg_stat_statements`. `isSeen` returns whether the current user may see the statements of a role.
  */
 export async function statementStatsRows(
-  ctx: SessionContext,
+  ctx: SessionWith<'shared.kv' | 'shared.statementCounts'>,
   [showsText]: readonly Datum[],
   isSeen: (role: number) => boolean,
 ): Promise<Iterable<SystemRow>> {
@@ -73,7 +75,9 @@ export async function statementStatsRows(
   });
 }
 
-export async function statementStatsInfoRows(ctx: SessionContext): Promise<Iterable<SystemRow>> {
+export async function statementStatsInfoRows(
+  ctx: SessionWith<'shared.kv' | 'shared.statementCounts'>,
+): Promise<Iterable<SystemRow>> {
   const nodes = await statsOfAllNodes(ctx);
   const dealloc = BigInt(nodes.reduce((sum, { dropCount }) => sum + dropCount, 0));
   return [{ dealloc, stats_reset: microsOf(Math.min(...nodes.map(({ resetMs }) => resetMs))) }];
@@ -81,7 +85,7 @@ export async function statementStatsInfoRows(ctx: SessionContext): Promise<Itera
 
 /** Implements `pg_stat_statements_reset(role, database, queryid)` on all nodes. An argument of 0 matches everything. */
 export async function resetStatementStats(
-  { shared }: SessionContext,
+  { shared }: SessionWith<'shared.kv' | 'shared.statementCounts'>,
   [user = 0, database = 0, id = 0n]: readonly Datum[],
 ): Promise<Iterable<SystemRow>> {
   const digits = BigInt.asUintN(64, id as bigint).toString(16);
