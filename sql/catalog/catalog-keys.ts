@@ -4,12 +4,13 @@
  *   0x02 'd' <id>                       a descriptor, such as that of a table, sequence, view or type
  *   0x02 'n' <schema> 0x00 <name>       name entry; tables, indexes, sequences and views share one namespace
  *   0x02 'n' <schema> 0x00 0x00 <name>  name entry of a type
- *   0x02 'u' <relation> <reader>        dependency: a view or a table's policy reads the relation or names the type
+ *   0x02 'p' <object> <descriptor>      the dependency edges between an object and a descriptor that refers to it
+ *   0x02 'u' <object> <descriptor>      a dependency as older releases read it (older-releases.ts)
  *   0x02 's' <name>                     the OID of a schema, except for the built-in schemas
  *   0x02 'e' <name>                     the OID and schema of an installed extension
  *   0x02 'c' <catalog> <object>         the comment on a system object or an extension
  *   0x02 'v'                            the schema version, which changes whenever a key above changes
- *   0x02 'D' <database> ...             'd', 'n', 'u', 's', 'e', 'c', 'v' and 'q' of any database but the first
+ *   0x02 'D' <database> ...             'd', 'n', 'p', 'u', 's', 'e', 'c', 'v' and 'q' of any database but the first
  *   0x02 'w' <id>                       for each descriptor in such a database, the database's OID
  *   0x02 'x' <database>                 whether such a database exists
  *   0x02 'i'                            the highest object id allocated
@@ -43,6 +44,7 @@ export const FIRST_OBJECT_ID = 16384;
 export const PARTS = {
   descriptors: 'd',
   names: 'n',
+  dependencies: 'p',
   uses: 'u',
   schemas: 's',
   extensions: 'e',
@@ -120,13 +122,13 @@ export class DatabaseKeys {
     return this.key('sequences', stateId);
   }
 
-  use(relationId: number, readerId: number): Key {
-    return this.key('uses', encodeId(relationId) + encodeId(readerId));
+  dependency(part: 'dependencies' | 'uses', objectId: number, descriptorId: number): Key {
+    return this.key(part, encodeId(objectId) + encodeId(descriptorId));
   }
 
-  /** Returns the span of the dependencies on a relation. Each value is the id of a dependent object. */
-  usesOf(relationId: number): Span {
-    return prefixSpan(this.key('uses', encodeId(relationId)));
+  /** Returns the span of the edges that other descriptors have with an object. */
+  dependenciesOf(objectId: number): Span {
+    return prefixSpan(this.key('dependencies', encodeId(objectId)));
   }
 }
 

@@ -250,7 +250,19 @@ export interface MaterializedQuery {
   readonly isPopulated: boolean;
 }
 
-export interface TableDescriptor extends Owned {
+/** A relation that a default or check names in a string, as in `nextval('public.s')`. */
+export interface NamedRelation {
+  /** The string. It is rewritten when the relation is renamed. */
+  readonly text: string;
+  readonly relationId: number;
+}
+
+interface NamesRelations {
+  /** Set whenever the descriptor is written (named-relations.ts). Absent if there are none. */
+  readonly namedRelations?: readonly NamedRelation[] | undefined;
+}
+
+export interface TableDescriptor extends Owned, NamesRelations {
   readonly kind: 'table';
   readonly id: number;
   readonly schema: string;
@@ -304,18 +316,13 @@ export interface SequenceDescriptor extends Owned {
   readonly cycles: boolean;
   readonly ownedBy: ColumnPlace | undefined;
   readonly comment?: string | undefined;
-  /**
-   * The columns whose defaults use the sequence. It may include columns that no longer do. If absent, the columns are
-   * unknown (sequence-uses.ts).
-   */
-  readonly usedBy?: readonly ColumnPlace[] | undefined;
 }
 
 /**
  * A user-defined type: an enum, domain, composite or range type, or the type of an extension such as citext. A table
  * embeds the definitions of its columns' types, so its descriptor alone is enough to decode a row.
  */
-export interface TypeDescriptor extends Enumeration, Owned {
+export interface TypeDescriptor extends Enumeration, Owned, NamesRelations {
   readonly kind: 'type';
   readonly id: number;
   readonly version: number;
@@ -348,7 +355,7 @@ export interface CollationDescriptor extends Owned {
   readonly comment?: string | undefined;
 }
 
-export interface ViewDescriptor extends Owned {
+export interface ViewDescriptor extends Owned, NamesRelations {
   readonly kind: 'view';
   readonly id: number;
   readonly schema: string;

@@ -2,7 +2,7 @@
  * Finds the types embedded in a descriptor: the types of its columns or attributes, its base type, and the types that
  * its expressions name.
  */
-import { userTypesIn, partsOf } from '../types/user-types.ts';
+import { partsOf } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type {
   ColumnDescriptor,
@@ -58,12 +58,6 @@ export function withEmbeddedTypes(
   types: readonly SqlType[] | undefined,
 ): TableDescriptor {
   return { ...table, checks: [...table.checks, { name: '', sql: '', types }] };
-}
-
-/** Returns the ids of the composite types, tables and views whose row types the descriptor embeds, at any depth. */
-export function rowTypesEmbeddedIn(holder: Descriptor | undefined): ReadonlySet<number> {
-  const rows = userTypesIn(typesEmbeddedIn(holder)).filter(({ schema }) => schema !== undefined);
-  return new Set(rows.map(({ oid }) => oid));
 }
 
 /** Returns the column's default expression, or else that of its domain. */

@@ -114,12 +114,6 @@ export interface TriggerDescriptor {
   readonly constraintComment?: string | undefined;
 }
 
-/** Returns the ids of a trigger's function and of the objects that its WHEN condition names. */
-export function usedByTrigger({ routine, when }: TriggerDescriptor): readonly number[] {
-  const named = when?.uses.map(({ relationId }) => relationId) ?? [];
-  return typeof routine === 'number' ? [routine, ...named] : named;
-}
-
 /** A routine as it is called at one call site, with its polymorphic types resolved. */
 export interface RoutineCall {
   readonly routine: RoutineDescriptor;

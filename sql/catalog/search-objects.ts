@@ -82,3 +82,12 @@ function configurationsEmbeddedIn(
   );
   return [table, ...table.columns, ...expressions].flatMap((each) => each?.configurations ?? []);
 }
+
+export function mapDictionaries(
+  mappings: Configuration,
+  map: (dictionary: Dictionary) => Dictionary,
+): Configuration {
+  return Object.fromEntries(
+    Object.entries(mappings).map(([token, list]) => [token, list.map(map)]),
+  );
+}

@@ -24,7 +24,7 @@ import type {
 } from './descriptors.ts';
 import { usesColumn } from './index-parts.ts';
 import type { Owned } from './roles/role-privileges.ts';
-import { columnsWithOwner, withOwner, ownerOf } from './roles/role-privileges.ts';
+import { ownerOf } from './roles/role-privileges.ts';
 import type { TableStatistics } from './statistics.ts';
 import { requireOperatorClass } from './index-classes.ts';
 import { hasCollatedFields } from '../types/user-types.ts';
@@ -47,12 +47,13 @@ export interface NewColumn {
 export class TableBuilder {
   readonly id: number;
   readonly #base: {
-    schema: string;
-    name: string;
+    readonly schema: string;
+    readonly name: string;
     readonly version: number;
     readonly comment: string | undefined;
+    readonly namedRelations: TableDescriptor['namedRelations'];
   };
-  #owned: Owned;
+  readonly #owned: Owned;
   columns: ColumnDescriptor[];
   primary: IndexDescriptor;
   hasPrimaryKey: boolean;
@@ -73,8 +74,8 @@ export class TableBuilder {
 
   private constructor(table: TableDescriptor, version: number) {
     this.id = table.id;
-    const { schema, name, comment } = table;
-    this.#base = { schema, name, version, comment };
+    const { schema, name, comment, namedRelations } = table;
+    this.#base = { schema, name, version, comment, namedRelations };
     this.#owned = { owner: table.owner, acl: table.acl };
     this.columns = [...table.columns];
     this.primary = table.primary;
@@ -139,19 +140,8 @@ export class TableBuilder {
     return this.#base.name;
   }
 
-  rename(schema: string, name: string): void {
-    this.#base.schema = schema;
-    this.#base.name = name;
-  }
-
   get owner(): number {
     return ownerOf(this.#owned);
-  }
-
-  setOwner(owner: number): void {
-    const before = ownerOf(this.#owned);
-    this.#owned = withOwner(this.#owned, owner);
-    this.columns = columnsWithOwner(this.columns, before, owner);
   }
 
   setTraits(changes: NonNullable<TableDescriptor['traits']>): void {
@@ -336,15 +326,10 @@ export class TableBuilder {
     this.indexes = this.indexes.map(replaced);
   }
 
-  /**
-   * Replaces a column in the extended statistics objects. If `to` is undefined, the objects that contain the column are
-   * dropped.
-   */
-  replaceInGroups(from: number, to: number | undefined): void {
-    const columnGroups = this.traits?.columnGroups?.flatMap((group) => {
-      if (!group.columnIds.includes(from)) return [group];
-      if (to === undefined) return [];
-      return [{ ...group, columnIds: group.columnIds.map((id) => (id === from ? to : id)) }];
+  /** Replaces a column in the extended statistics objects. */
+  replaceInGroups(from: number, to: number): void {
+    const columnGroups = this.traits?.columnGroups?.map((group) => {
+      return { ...group, columnIds: group.columnIds.map((id) => (id === from ? to : id)) };
     });
     if (columnGroups !== undefined) this.setTraits({ columnGroups });
   }

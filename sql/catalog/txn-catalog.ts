@@ -10,14 +10,18 @@
  * created is found. Temporary objects come from the session's store, and changing them does not count as a schema
  * change.
  */
-import type { Key, Span } from '../../src/base/span.ts';
+import { must } from '../../src/base/assert.ts';
 import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../src/base/kv/kv-client.ts';
+import type { Key, Span } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
+import { isFixedOid } from '../types/enumeration.ts';
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
+import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
+import { changedIds } from './catalog-changes.ts';
 import {
   DatabaseKeys,
   FIRST_KEYS,
@@ -25,29 +29,22 @@ import {
   databaseKey,
   owningDatabaseKey,
 } from './catalog-keys.ts';
-import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
-import { changedIds } from './catalog-changes.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';
 import { derivedSchemaOid } from './part-oids.ts';
+import { rolesIn } from './roles/databases.ts';
 import type { RolePrivileges } from './roles/role-privileges.ts';
-import { withCurrentPrivileges, requireCurrentSchemaUsage } from './roles/snapshot-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from './roles/roles-descriptor.ts';
-import { rolesIn } from './roles/databases.ts';
+import { withCurrentPrivileges, requireCurrentSchemaUsage } from './roles/snapshot-privileges.ts';
+import type { GraphState } from './schema-version.ts';
+import { encodeSchemaVersion, graphStateOf } from './schema-version.ts';
 import { SHARED_CLASSES } from './system/oids.ts';
-import { isFixedOid } from '../types/enumeration.ts';
-import { must } from '../../src/base/assert.ts';
-import {
-  requirePermanentSchema,
-  checkTemporaryDependencies,
-  rejectTemporaryDependency,
-} from './temporary/temporary-checks.ts';
+import { checkTemporarySchema, requirePermanentSchema } from './temporary/temporary-checks.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary/temporary-ids.ts';
 import type { TemporaryStore } from './temporary/temporary-store.ts';
 import { requireSameLayout, sharedTypeIds, withCurrentTypes } from './temporary/type-refresh.ts';
-import { enumOidOf } from '../types/enumeration.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -64,6 +61,22 @@ export interface SchemaEntry {
   readonly comment?: string | undefined;
   /** True for the marker of a dropped `public` schema, which would otherwise exist implicitly. */
   readonly isDropped?: boolean;
+}
+
+const BUILT_IN_SCHEMAS: readonly SchemaEntry[] = [
+  { name: 'pg_catalog', oid: 11 },
+  { name: 'public', oid: 2200, comment: 'standard public schema' },
+  { name: 'information_schema', oid: 13207 },
+];
+
+/** Returns the schemas that exist, given the stored entries. A built-in schema always has its fixed OID. */
+export function withBuiltInSchemas(stored: readonly SchemaEntry[]): readonly SchemaEntry[] {
+  const builtIn = BUILT_IN_SCHEMAS.map((schema): SchemaEntry => {
+    const said = stored.find(({ name }) => name === schema.name);
+    return said === undefined ? schema : { ...said, oid: schema.oid };
+  });
+  const others = stored.filter(({ name }) => builtIn.every((each) => each.name !== name));
+  return [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);
 }
 
 export interface ExtensionEntry {
@@ -125,6 +138,7 @@ export class TxnCatalog {
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #isAtSnapshot = false;
+  #isGraphFinal = false;
   /** True if the transaction reads AS OF SYSTEM TIME. */
   readonly #isHistorical: boolean;
   /** Caches the descriptors that were read or written within the transaction. */
@@ -489,16 +503,44 @@ export class TxnCatalog {
     return yield* changedIds(ports, other, this.view);
   }
 
-  /** Returns the ids of the objects that depend on a relation, such as views and tables whose policies read it. */
-  *readersOf(relationId: number): Steps<number[]> {
-    const own = this.temporary?.readersOf(relationId) ?? [];
-    if (isTemporaryId(enumOidOf(relationId))) return [...own];
-    const found: number[] = [];
-    const cursor = this.#txn.scan(this.keys.usesOf(relationId), undefined);
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      for (const { value } of rows) found.push(Number(Buffer.from(value).toString('latin1')));
-    }
-    return [...found, ...own];
+  /**
+   * Returns the state of the dependency graph. Unless it is final, the read joins the read set, so that a concurrent
+   * schema change by an older node aborts this transaction instead of going unnoticed.
+   */
+  *graphState(keys = this.keys): Steps<GraphState> {
+    if (this.#isGraphFinal && keys === this.keys) return 'final';
+    const { readCount } = this.#txn;
+    const version = yield* wait(this.#txn.get(keys.key('version'), undefined));
+    const state =
+      version === undefined ? yield* this.#initialGraphState(keys) : graphStateOf(version);
+    if (state !== 'final') return state;
+    this.#txn.forgetReads({ readCount });
+    if (keys === this.keys) this.#isGraphFinal = true;
+    return state;
+  }
+
+  /** The graph of a database without a schema version is complete if the database is empty. */
+  *#initialGraphState(keys: DatabaseKeys): Steps<GraphState> {
+    const cursor = this.#txn.scan(keys.span('descriptors'), undefined, { limit: 1 });
+    const rows = yield* wait(cursor.next());
+    cursor.close();
+    return rows === undefined ? this.#completeGraphState() : 'stale';
+  }
+
+  #completeGraphState(): GraphState {
+    return 'final';
+  }
+
+  /** Returns true if this transaction has dropped the descriptor. */
+  hasDropped(id: number): boolean {
+    return isTemporaryId(id) ? this.temporary?.byId(id) === undefined : this.#dropped.includes(id);
+  }
+
+  /** Returns the name entries of a schema. The scan conflicts with a concurrent creation of an object in it. */
+  *namesIn(schema: string): Steps<NameEntry[]> {
+    return (yield* rowsIn(this.#txn, this.keys.namesIn(schema))).map(({ value }) =>
+      decodeName(value),
+    );
   }
 
   // -- changes ------------------------------------------------------------------------------------------------
@@ -507,11 +549,18 @@ export class TxnCatalog {
    * Records a schema change by writing a new schema version. That invalidates cached copies of the whole catalog
    * (`SystemCatalog`). `id` is that of the changed descriptor, if there is one.
    */
-  *#change(keys = this.keys, id?: number): Steps<void> {
+  *#change(keys = this.keys, id?: number, isRebuilt = false): Steps<void> {
     yield* this.#begin();
+    const before = yield* this.graphState(keys);
+    const state = before === 'provisional' || isRebuilt ? this.#completeGraphState() : before;
     this.#writes = { id, count: (this.#writes?.count ?? 0) + 1, previous: this.#writes };
-    const version = Buffer.from(this.#kv.uniqueInt().toString(16), 'latin1');
+    const version = encodeSchemaVersion(this.#kv.uniqueInt(), state);
     yield* wait(this.#txn.put(keys.key('version'), version, undefined));
+  }
+
+  /** Records that the dependency graph has been rebuilt from the descriptors. */
+  stampGraph(): Steps<void> {
+    return this.#change(this.keys, undefined, true);
   }
 
   *#begin(): Steps<void> {
@@ -536,11 +585,6 @@ export class TxnCatalog {
     yield* this.#change();
     const value = comment === undefined ? String(oid) : `${oid} ${comment}`;
     yield* wait(this.#txn.put(this.keys.schema(name), Buffer.from(value, 'utf8'), undefined));
-  }
-
-  *commentOnSchema(name: string, comment: string | undefined): Steps<void> {
-    const known = (yield* this.schemas()).find((schema) => schema.name === name);
-    yield* this.writeSchema({ name, oid: known?.oid ?? FIRST_OBJECT_ID, comment });
   }
 
   *writeExtension({ name, oid, schema }: ExtensionEntry): Steps<void> {
@@ -573,8 +617,9 @@ export class TxnCatalog {
     else yield* wait(this.#txn.delete(key, undefined));
   }
 
+  /** Stores a descriptor. `SchemaEditor.write` also writes its fence and its dependency edges. */
   *write(given: Descriptor): Steps<void> {
-    checkTemporaryDependencies(given);
+    checkTemporarySchema(given);
     if (isTemporary(given)) return this.temporary?.write(given.id, given);
     yield* wait(this.#caller.pauseIfDue?.());
     const descriptor = seenFrom(this.database, given);
@@ -615,18 +660,6 @@ export class TxnCatalog {
     this.#localNames.set(key, undefined);
   }
 
-  *writeUse(relationId: number, readerId: number): Steps<void> {
-    rejectTemporaryDependency(readerId, relationId);
-    if (isTemporaryId(readerId)) return this.temporary?.writeUse(relationId, readerId, true);
-    const value = Buffer.from(String(readerId), 'latin1');
-    yield* wait(this.#txn.put(this.keys.use(relationId, readerId), value, undefined));
-  }
-
-  *removeUse(relationId: number, readerId: number): Steps<void> {
-    if (isTemporaryId(readerId)) return this.temporary?.writeUse(relationId, readerId, false);
-    yield* wait(this.#txn.delete(this.keys.use(relationId, readerId), undefined));
-  }
-
   mark(): CatalogMark {
     return {
       changes: this.#changes,
@@ -641,6 +674,7 @@ export class TxnCatalog {
     this.#dropped = mark.dropped;
     this.#writes = mark.writes;
     this.#hasChanged = mark.hasChanged;
+    this.#isGraphFinal = false;
     this.refresh();
   }
 

@@ -4,8 +4,7 @@
  * are tracked more precisely (referenced-keys.ts).
  */
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
-import { asRelation, ownedSequenceIds } from '../catalog/descriptors.ts';
-import { collationIdsOf } from '../catalog/index-parts.ts';
+import { asRelation } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 import { resolvedBodyOf, usesOfRoutine } from '../catalog/routines.ts';
 import { readByPolicies } from '../catalog/row-security.ts';
@@ -23,10 +22,7 @@ export function mentionedIds(descriptor: Descriptor): number[] {
 }
 
 function* mentionedByRelation(relation: RelationDescriptor): Iterable<number> {
-  if (relation.kind === 'sequence') {
-    for (const { tableId } of relation.usedBy ?? []) yield tableId;
-    return;
-  }
+  if (relation.kind === 'sequence') return;
   for (const { relationId } of definitionOf(relation)?.uses ?? []) yield relationId;
   for (const { when } of relation.triggers ?? []) {
     for (const { relationId } of when?.uses ?? []) yield relationId;
@@ -34,8 +30,6 @@ function* mentionedByRelation(relation: RelationDescriptor): Iterable<number> {
   if (relation.kind !== 'table') return;
   yield* relation.family?.parentIds ?? [];
   yield* readByPolicies(relation);
-  yield* relation.indexes.flatMap(collationIdsOf);
-  yield* relation.columns.flatMap(ownedSequenceIds);
 }
 
 function* mentionedByRoutine(routine: RoutineDescriptor): Iterable<number> {

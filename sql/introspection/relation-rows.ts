@@ -1,37 +1,29 @@
 /**
- * Builds the system catalog rows for relations: tables, views and sequences, with their columns, indexes, constraints
- * and dependencies.
+ * Builds the system catalog rows for relations: tables, views and sequences, with their columns, indexes and
+ * constraints.
  */
 import { must } from '../../src/base/assert.ts';
-import { asRelation, columnsByName, ownedSequenceIds } from '../catalog/descriptors.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
   ConstraintTiming,
   ForeignKeyDescriptor,
   IndexDescriptor,
-  SequenceDescriptor,
   TableDescriptor,
   ViewDescriptor,
-  ViewUse,
 } from '../catalog/descriptors.ts';
 import { listArray } from '../types/arrays/array.ts';
 import { encodeArray } from '../types/arrays/array-text.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { TYPES_OF_EXTENSIONS, enumOidOf } from '../types/enumeration.ts';
-import { BOOL, INT8, arrayOidOf, typeOid } from '../types/sql-type.ts';
-import { collationIdsOf, needsColumn } from '../catalog/index-parts.ts';
+import { BOOL, INT8, typeOid } from '../types/sql-type.ts';
 import type { Acl } from '../catalog/roles/acl.ts';
-import { conditionsIn } from '../catalog/row-security.ts';
 import { INITIAL_ROLES } from '../catalog/roles/roles-descriptor.ts';
-import { CLASS, classOf } from '../catalog/system/oids.ts';
 import { aclTexts, ownedColumns } from '../catalog/system/owned-columns.ts';
-import { policiesOf } from './policy-rows.ts';
 import { columnsOfSql, deparseDefault } from './deparse-expressions.ts';
 import { allColumnsOf, columnNumbers, indexesOf, isPrimary } from './table-parts.ts';
 import type { ReferencedKey } from './referenced-keys.ts';
 import type { RelationFacts } from './relation-facts.ts';
-import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';
+import type { Relation } from './schema-snapshot.ts';
 import { withIndexes } from './schema-snapshot.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { isSystemRelation, isSystemView } from '../catalog/system/system-table.ts';
@@ -39,22 +31,15 @@ import { collationOf, typeLayout } from '../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../catalog/operator-classes.ts';
 import { classOidOf } from './operator-class-rows.ts';
 import { definitionOf, materializedOf, persistenceOf } from '../catalog/table-kinds.ts';
-import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
-import { rowTypeOf } from '../catalog/row-types.ts';
 import { namedPart } from '../types/user-types.ts';
 import { isExclusion } from '../catalog/exclusion.ts';
-import { isPartition } from '../catalog/inheritance-tree.ts';
 import {
   inheritanceColumns,
   inheritedCheck,
   inheritedColumn,
   inheritedKey,
 } from './inheritance-rows.ts';
-import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
-import { isSignature } from '../catalog/called-routines.ts';
-import { typesOfIndex, typesOfPartitionKey } from '../catalog/embedded-types.ts';
 import { viewNodeTree } from './view-node-tree.ts';
-import { keyName } from '../catalog/namespaces.ts';
 
 const HEAP = 2;
 /** Bits of `pg_index.indoption`. */
@@ -411,7 +396,7 @@ function foreignKeyRow(
   };
 }
 
-// -- sequences and dependencies -------------------------------------------------------------------------------------
+// -- sequences and rules --------------------------------------------------------------------------------------------
 
 export function* sequenceRows({ relation: sequence }: RelationFacts): Iterable<SystemRow> {
   if (sequence.kind !== 'sequence') return;
@@ -443,194 +428,4 @@ export function* ruleRows({ relation, others }: RelationFacts): Iterable<SystemR
     ev_qual: '<>',
     ev_action: viewNodeTree(view, others),
   };
-}
-
-/**
- * Yields the `pg_depend` rows of a relation and its parts. For example, an index depends on its constraint or columns,
- * and an owned sequence depends on its column.
- */
-export function* dependencyRows(facts: RelationFacts): Iterable<SystemRow> {
-  const { relation, namespace } = facts;
-  if (isSystemRelation(relation)) return;
-  yield depends([CLASS.relation, relation.id], [CLASS.schema, namespace], 'n');
-  if (relation.kind === 'table') {
-    yield* dependenciesOf(relation, facts);
-    yield* dependenciesOfPolicies(relation, facts);
-  }
-  const view = definitionOf(relation);
-  if (view !== undefined) yield* dependenciesOfView(view, facts);
-  if (relation.kind === 'sequence') yield* dependenciesOnSequence(relation, facts);
-  else yield* dependenciesOfRowType(relation);
-}
-
-/**
- * Yields the dependencies of column defaults on a sequence that they use, so that a dump creates the sequence first.
- * The column that owns the sequence is skipped.
- */
-function* dependenciesOnSequence(
-  sequence: SequenceDescriptor,
-  { others }: RelationFacts,
-): Iterable<SystemRow> {
-  const literal = quoteLiteral(
-    `${quoteIdentifier(sequence.schema)}.${quoteIdentifier(sequence.name)}`,
-  );
-  for (const table of others.values()) {
-    for (const column of table.kind === 'table' ? table.columns : []) {
-      const isOwn = ownedSequenceIds(column).includes(sequence.id);
-      if (isOwn || column.defaultSql?.includes(literal) !== true) continue;
-      yield depends([CLASS.default, must(column.defaultOid)], [CLASS.relation, sequence.id], 'n');
-    }
-  }
-}
-
-export function* extensionDependencyRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
-  for (const { name, oid } of extensions) {
-    const type = TYPES_OF_EXTENSIONS.get(name);
-    if (type !== undefined) yield depends([CLASS.type, type], [CLASS.extension, oid], 'e');
-  }
-}
-
-export type DependencyAddress = readonly [classId: number, oid: number, column?: number];
-
-export function depends(
-  object: DependencyAddress,
-  on: DependencyAddress,
-  kind: 'n' | 'a' | 'i' | 'e' | 'P' | 'S',
-): SystemRow {
-  const [classid, objid, objsubid = 0] = object;
-  const [refclassid, refobjid, refobjsubid = 0] = on;
-  return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: kind };
-}
-
-/**
- * Yields an object's dependencies on the user-defined types in `types`, and on the functions whose signatures are
- * stored in that list. With `isCollated`, also yields the dependency on the first type's collation if it is
- * user-defined.
- */
-export function* dependsOnTypes(
-  object: DependencyAddress,
-  types: readonly SqlType[],
-  isCollated = false,
-): Iterable<SystemRow> {
-  for (const oid of new Set(types.map(typeOid))) {
-    if (enumOidOf(oid) >= FIRST_OBJECT_ID) yield depends(object, [CLASS.type, oid], 'n');
-  }
-  for (const id of new Set(types.filter(isSignature).map(({ routine }) => routine.id)))
-    yield depends(object, [CLASS.function, id], 'n');
-  const { oid = 0, schema = 'pg_catalog' } = types[0]?.collation ?? {};
-  if (isCollated && schema !== 'pg_catalog') yield depends(object, [CLASS.collation, oid], 'n');
-}
-
-function* dependenciesOfRowType(relation: TableDescriptor | ViewDescriptor): Iterable<SystemRow> {
-  const { id } = relation;
-  yield depends([CLASS.type, id], [CLASS.relation, id], 'i');
-  yield depends([CLASS.type, arrayOidOf(rowTypeOf(relation))], [CLASS.type, id], 'i');
-  if (relation.kind === 'view') return;
-  const { traits: { ofTypeId } = {}, checks } = relation;
-  if (ofTypeId !== undefined) yield depends([CLASS.relation, id], [CLASS.type, ofTypeId], 'n');
-  yield* dependsOnTypes([CLASS.relation, id], typesOfPartitionKey(relation));
-  for (const { oid = 0, types = [] } of checks)
-    yield* dependsOnTypes([CLASS.constraint, oid], types);
-}
-
-function* dependenciesOf(
-  table: TableDescriptor,
-  { others, referencedKeys }: RelationFacts,
-): Iterable<SystemRow> {
-  const numbers = columnNumbers(table);
-  const place = (columnId: number): DependencyAddress => [
-    CLASS.relation,
-    table.id,
-    numbers.get(columnId) ?? 0,
-  ];
-  for (const id of table.family?.parentIds ?? []) {
-    yield depends([CLASS.relation, table.id], [CLASS.relation, id], isPartition(table) ? 'a' : 'n');
-  }
-  for (const index of indexesOf(table)) {
-    const own: DependencyAddress = [CLASS.relation, must(index.oid)];
-    if (index.parentOid !== undefined) yield depends(own, [CLASS.relation, index.parentOid], 'P');
-    const used = table.columns.filter((column) => needsColumn(index, column));
-    const columns = used.map(({ id }) => place(id));
-    if (index.isConstraint) {
-      const constraint: DependencyAddress = [CLASS.constraint, must(index.constraintOid)];
-      yield depends(own, constraint, 'i');
-      for (const column of columns) yield depends(constraint, column, 'a');
-    } else {
-      for (const column of columns) yield depends(own, column, 'a');
-    }
-    yield* dependsOnTypes(own, typesOfIndex(index));
-    for (const id of collationIdsOf(index)) {
-      if (others.has(id)) yield depends(own, [CLASS.collation, id], 'n');
-    }
-  }
-  for (const column of table.columns) {
-    const kind = column.identity === undefined ? 'a' : 'i';
-    for (const id of ownedSequenceIds(column)) {
-      yield depends([CLASS.relation, id], place(column.id), kind);
-    }
-    yield* dependsOnTypes(place(column.id), [column.type], true);
-    if (!hasDefault(column)) continue;
-    const own: DependencyAddress = [CLASS.default, must(column.defaultOid)];
-    yield depends(own, place(column.id), column.generatedSql === undefined ? 'a' : 'i');
-    const named = columnsOfSql(column.generatedSql ?? 'NULL');
-    for (const { id, name, isHidden } of table.columns) {
-      if (named.has(name) && !isHidden) yield depends(own, place(id), 'n');
-    }
-    yield* dependsOnTypes(own, [column.type, ...(column.defaultTypes ?? [])]);
-    for (const id of ownedSequenceIds(column)) {
-      if (others.has(id)) yield depends(own, [CLASS.relation, id], 'n');
-    }
-  }
-  for (const [i, key] of table.foreignKeys.entries()) {
-    const own: DependencyAddress = [CLASS.constraint, must(key.oid)];
-    for (const id of key.columnIds) yield depends(own, place(id), 'a');
-    const { tableId, indexOid, numbers: referenced } = must(referencedKeys[i]);
-    for (const number of referenced) yield depends(own, [CLASS.relation, tableId, number], 'n');
-    if (indexOid !== undefined) yield depends(own, [CLASS.relation, indexOid], 'n');
-  }
-}
-
-function* dependenciesOfPolicies(
-  table: TableDescriptor,
-  { others }: RelationFacts,
-): Iterable<SystemRow> {
-  const all = new Map([...others, [table.id, table]]);
-  for (const policy of policiesOf(table)) {
-    const own: DependencyAddress = [CLASS.policy, must(policy.oid)];
-    yield depends(own, [CLASS.relation, table.id], 'a');
-    const uses = conditionsIn(policy).flatMap((condition) => condition.uses);
-    const named = uses.filter(({ relationId, columns }) => {
-      return relationId !== table.id || columns.some((column) => column.isNeeded);
-    });
-    yield* dependenciesByUses(own, named, all);
-  }
-}
-
-function* dependenciesOfView(view: ViewDescriptor, { others }: RelationFacts): Iterable<SystemRow> {
-  const rule: DependencyAddress = [CLASS.rule, must(view.ruleOid)];
-  yield depends(rule, [CLASS.relation, view.id], 'i');
-  yield depends(rule, [CLASS.relation, view.id], 'n');
-  yield* dependenciesByUses(rule, view.uses, others);
-  if (view.extensionOid === undefined) return;
-  yield depends([CLASS.relation, view.id], [CLASS.extension, view.extensionOid], 'e');
-}
-
-export function* dependenciesByUses(
-  object: DependencyAddress,
-  uses: readonly ViewUse[] = [],
-  others: Pick<RelationFacts['others'], 'get'>,
-): Iterable<SystemRow> {
-  for (const { relationId, name, columns } of uses) {
-    const other = others.get(relationId);
-    const relation = asRelation(other);
-    const had = relation === undefined ? [] : columnsByName(relation);
-    const needed = columns.filter((column) => column.isNeeded);
-    const isRowType = relation !== undefined && name === keyName('type', name.slice(1));
-    const kind = isRowType ? CLASS.type : classOf(other ?? { kind: 'table' });
-    if (needed.length === 0) yield depends(object, [kind, relationId], 'n');
-    for (const { id } of needed) {
-      const number = had.findIndex((column) => column.id === id) + 1;
-      yield depends(object, [CLASS.relation, relationId, number], 'n');
-    }
-  }
 }

@@ -1,19 +1,15 @@
-/** Rows of `pg_proc` and `pg_depend` for user-defined functions, procedures and aggregates. */
-import { calleeIds } from '../catalog/derived-routines.ts';
+/** Rows of `pg_proc`  for user-defined functions, procedures and aggregates. */
 import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { inputTypes, resolvedBodyOf, usesOfRoutine } from '../catalog/routines.ts';
+import { inputTypes } from '../catalog/routines.ts';
 import { CLASS, classOf } from '../catalog/system/oids.ts';
 import { ownedColumns } from '../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { namedPart } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isArrayType, catalogNameOf, typeOid } from '../types/sql-type.ts';
-import type { DependencyAddress } from './relation-rows.ts';
-import { dependenciesByUses, depends, dependsOnTypes } from './relation-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { LANGUAGE_OIDS } from './server-rows.ts';
 import { deparseParameterDefault } from './deparse-expressions.ts';
-import { standardBodyOf, usedByDefaults } from './standard-bodies.ts';
 
 const MODES = { in: 'i', out: 'o', inout: 'b', variadic: 'v', table: 't' } as const;
 /** OIDs of `anyelement` and `anycompatible`, the element types of `anyarray` and `anycompatiblearray`. */
@@ -72,25 +68,4 @@ function parameterColumns(schema: SchemaSnapshot, routine: RoutineDescriptor): S
 function elementOid(list: SqlType): number {
   if (isArrayType(list)) return typeOid(namedPart(list));
   return catalogNameOf(list) === 'anyarray' ? ANY_ELEMENT : ANY_COMPATIBLE;
-}
-
-/** Yields the `pg_depend` rows of a routine, which may also be an operator or a cast. */
-export function* routineDependencyRows(
-  routine: RoutineDescriptor,
-  schema: SchemaSnapshot,
-): Iterable<SystemRow> {
-  const { id, word, language, parameters, result, aggregate } = routine;
-  const own: DependencyAddress = [classOf(routine), id];
-  if (word !== 'cast') yield depends(own, [CLASS.schema, schema.schemaOid(routine.schema)], 'n');
-  if (language === 'plpgsql') yield depends(own, [CLASS.language, LANGUAGE_OIDS.plpgsql], 'n');
-  const types = [result, aggregate?.stateType ?? result, ...parameters.map(({ type }) => type)];
-  yield* dependsOnTypes(own, types);
-  for (const callee of calleeIds(routine)) yield depends(own, [CLASS.function, callee], 'n');
-  const named = [
-    ...(resolvedBodyOf(routine) === undefined ? (standardBodyOf(schema, routine)?.uses ?? []) : []),
-    ...usedByDefaults(schema, routine),
-  ];
-  for (const used of named) yield depends(own, used, 'n');
-  const uses = usesOfRoutine(routine).filter(({ relationId }) => relationId !== id);
-  yield* dependenciesByUses(own, uses, { get: (used) => schema.descriptor(used) });
 }

@@ -3,6 +3,7 @@
  * from it. A snapshot is derived from an earlier one and shares its unchanged parts, so the cost of a new version
  * depends on the objects that changed.
  */
+import { must } from '../../src/base/assert.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
@@ -16,13 +17,24 @@ import type {
   ViewDescriptor,
 } from '../catalog/descriptors.ts';
 import { asRelation } from '../catalog/descriptors.ts';
-import { enumOidOf } from '../types/enumeration.ts';
-import { typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
-import type { DomainCheck } from '../types/user-types.ts';
-import type { SqlType } from '../types/sql-type.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines.ts';
+import { typeOfDescriptor, typeOrArray } from '../catalog/row-types.ts';
+import type { SearchDescriptor } from '../catalog/search-objects.ts';
+import { isSearchObject } from '../catalog/search-objects.ts';
+import { CLASS, classOf } from '../catalog/system/oids.ts';
+import { isSystemRelation, systemRelations } from '../catalog/system/system-table.ts';
+import {
+  TEMPORARY_SCHEMA_DISPLAY_NAME,
+  TEMPORARY_SCHEMA,
+} from '../catalog/temporary/temporary-ids.ts';
 import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/txn-catalog.ts';
+import { withBuiltInSchemas } from '../catalog/txn-catalog.ts';
+import { enumOidOf } from '../types/enumeration.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { typeOid } from '../types/sql-type.ts';
+import type { DomainCheck } from '../types/user-types.ts';
 import type { ObjectComment } from './comments.ts';
 import { commentsIn, listedComments } from './comments.ts';
 import type { DescriptorChange } from './descriptor-index.ts';
@@ -30,18 +42,7 @@ import { DescriptorIndex } from './descriptor-index.ts';
 import { LayeredMap } from './layered-map.ts';
 import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
 import { haveSameKeys } from './referenced-keys.ts';
-import { must } from '../../src/base/assert.ts';
-import { isSystemRelation, systemRelations } from '../catalog/system/system-table.ts';
 import { indexesOf } from './table-parts.ts';
-import {
-  TEMPORARY_SCHEMA_DISPLAY_NAME,
-  TEMPORARY_SCHEMA,
-} from '../catalog/temporary/temporary-ids.ts';
-import type { SearchDescriptor } from '../catalog/search-objects.ts';
-import { isSearchObject } from '../catalog/search-objects.ts';
-import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines.ts';
-import { CLASS, classOf } from '../catalog/system/oids.ts';
-import { typeOid } from '../types/sql-type.ts';
 
 /** An object that has a row in `pg_class`, which includes indexes. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -72,12 +73,6 @@ export interface RelationTrigger {
   readonly relation: TableDescriptor | ViewDescriptor;
   readonly trigger: TriggerDescriptor;
 }
-
-const BUILT_IN: readonly SchemaEntry[] = [
-  { name: 'pg_catalog', oid: 11 },
-  { name: 'public', oid: 2200, comment: 'standard public schema' },
-  { name: 'information_schema', oid: 13207 },
-];
 
 /** The parts of the catalog that are not descriptors. */
 export interface CatalogLists {
@@ -349,12 +344,7 @@ export class SchemaSnapshot {
 }
 
 function nonRelationsOf(lists: CatalogLists): NonRelations {
-  const builtIn = BUILT_IN.map((schema): SchemaEntry => {
-    const said = lists.schemas.find(({ name }) => name === schema.name);
-    return said === undefined ? schema : { ...said, oid: schema.oid };
-  });
-  const others = lists.schemas.filter(({ name }) => builtIn.every((each) => each.name !== name));
-  const schemas = [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);
+  const schemas = withBuiltInSchemas(lists.schemas);
   const schemaOids = new Map(schemas.map(({ name, oid }) => [name, oid]));
   const comments = listedComments(schemas, lists.comments);
   return { lists, roles: INITIAL_ROLES, descriptors: [], schemas, schemaOids, comments };

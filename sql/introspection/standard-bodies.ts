@@ -4,19 +4,19 @@
  * that it uses.
  */
 import { statementsOf } from '../binder/calls/inlining.ts';
+import type { CatalogAddress } from '../catalog/dependencies.ts';
+import { roleWithOid, ownerOf } from '../catalog/roles/role-privileges.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { resolvedBodyOf } from '../catalog/routines.ts';
 import { functionsCalled } from '../catalog/system/function-rows.ts';
 import { CLASS } from '../catalog/system/oids.ts';
-import { roleWithOid, ownerOf } from '../catalog/roles/role-privileges.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
-import { quoteIdentifier } from '../parser/print/print.ts';
 import { parseSearchPath } from '../parser/names/search-path.ts';
-import { typeOid } from '../types/sql-type.ts';
-import type { DependencyAddress } from './relation-rows.ts';
-import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { parseExpression } from '../parser/parse.ts';
-import { resolvedBodyOf } from '../catalog/routines.ts';
+import { quoteIdentifier } from '../parser/print/print.ts';
+import { typeOid } from '../types/sql-type.ts';
 import { deparseBody } from './deparse-body.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
 
 interface StandardBody {
   readonly sql: string;
@@ -24,7 +24,7 @@ interface StandardBody {
    * The objects that an unresolved body's names currently refer to. Empty for a resolved body, which records its own
    * dependencies.
    */
-  readonly uses: readonly DependencyAddress[];
+  readonly uses: readonly CatalogAddress[];
 }
 
 type Name = Pick<QualifiedName, 'schema' | 'name' | 'position'>;
@@ -51,7 +51,7 @@ export function standardBodyOf(
   const common = mentions
     .filter(({ what }) => what === 'common table')
     .map(({ name }) => name.name);
-  const uses = new Map<string, DependencyAddress>();
+  const uses = new Map<string, CatalogAddress>();
   let sql = body;
   for (const { what, name } of mentions.sort((a, b) => b.name.position - a.name.position)) {
     const { schema: said, position } = name;
@@ -75,7 +75,7 @@ export function standardBodyOf(
 export function usedByDefaults(
   schema: SchemaSnapshot,
   { parameters }: RoutineDescriptor,
-): readonly DependencyAddress[] {
+): readonly CatalogAddress[] {
   const defaults = parameters
     .filter(({ defaultUses }) => defaultUses === undefined)
     .map(({ defaultSql }) => defaultSql && parseExpression(defaultSql));
@@ -89,7 +89,7 @@ function addressesOf(
   what: Mention['what'],
   home: string,
   name: string,
-): readonly DependencyAddress[] {
+): readonly CatalogAddress[] {
   switch (what) {
     case 'relation': {
       const found = schema.named(home, name);

@@ -5,11 +5,32 @@
  */
 import type { Descriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import { asRelation } from '../catalog/descriptors.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { builtInRangeRows, userRangeRows } from '../catalog/system/range-rows.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import {
+  builtInTypeRows,
+  castRows,
+  collationRows,
+  userCollationRows,
+  enumRows,
+  operatorClassRows,
+  operatorFamilyRows,
+} from '../catalog/system/type-rows.ts';
 import { commentsIn, descriptionRows, sharedDescriptionRows } from './comments.ts';
+import {
+  extensionMemberRows,
+  otherDependencyRows,
+  relationDependencyRows,
+  routineDependencyRows,
+  typeDependencyRows,
+} from './dependency-rows.ts';
+import { aggregateRows, userCastRows, userOperatorRows } from './derived-rows.ts';
 import { functionRows } from './function-texts.ts';
+import { inheritanceRows, partitionedTableRows } from './inheritance-rows.ts';
+import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
+import { otherClassRows, otherFamilyRows } from './operator-class-rows.ts';
 import { policyRows } from './policy-rows.ts';
 import type { RelationFacts } from './relation-facts.ts';
 import { relationFacts } from './relation-facts.ts';
@@ -18,8 +39,6 @@ import {
   columnRows,
   constraintRows,
   defaultRows,
-  dependencyRows,
-  extensionDependencyRows,
   indexRows,
   ruleRows,
   sequenceRows,
@@ -33,27 +52,8 @@ import {
   roleRows,
   roleSettingRows,
 } from './role-rows.ts';
+import { routineRows } from './routine-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
-import {
-  accessMethodRows,
-  databaseRows,
-  extensionRows,
-  languageRows,
-  schemaRows,
-  tablespaceRows,
-} from './server-rows.ts';
-import type { SystemRow } from '../catalog/system/system-row.ts';
-import {
-  builtInTypeRows,
-  castRows,
-  collationRows,
-  userCollationRows,
-  enumRows,
-  operatorClassRows,
-  operatorFamilyRows,
-} from '../catalog/system/type-rows.ts';
-import { otherClassRows, otherFamilyRows } from './operator-class-rows.ts';
-import { builtInRangeRows, userRangeRows } from '../catalog/system/range-rows.ts';
 import {
   configurationRows,
   dictionaryRows,
@@ -62,18 +62,21 @@ import {
   templateRows,
 } from './search-rows.ts';
 import {
+  accessMethodRows,
+  databaseRows,
+  extensionRows,
+  languageRows,
+  schemaRows,
+  tablespaceRows,
+} from './server-rows.ts';
+import { columnGroupRows } from './statistics-rows.ts';
+import { triggerConstraintRows, triggerRows } from './trigger-rows.ts';
+import {
   attributeRows,
   compositeClassRows,
   domainConstraintRows,
   typePart,
-  typeDependencyRows,
 } from './user-type-rows.ts';
-import { inheritanceRows, partitionedTableRows } from './inheritance-rows.ts';
-import { extensionMemberRows } from './extension-members.ts';
-import { columnGroupRows } from './statistics-rows.ts';
-import { aggregateRows, userCastRows, userOperatorRows } from './derived-rows.ts';
-import { routineDependencyRows, routineRows } from './routine-rows.ts';
-import { triggerConstraintRows, triggerDependencyRows, triggerRows } from './trigger-rows.ts';
 
 export interface TablePart {
   /** The object that the rows are built from. Its identity is the cache key, and is unique within a table. */
@@ -91,22 +94,28 @@ function allOf<T>(all: readonly Rows<T>[], from: T): SystemRow[] {
   return all.flatMap((rows) => [...rows(from)]);
 }
 
-function ofRelations(...all: readonly Rows<RelationFacts>[]): ObjectPart {
+function ofRelations(
+  ...all: readonly ((facts: RelationFacts, schema: SchemaSnapshot) => Iterable<SystemRow>)[]
+): ObjectPart {
   return (schema, of) => {
     const relation = asRelation(of);
     if (relation === undefined) return undefined;
     const facts = relationFacts(schema, relation);
-    return { origin: facts, inputs: [], rows: () => allOf(all, facts) };
+    return {
+      origin: facts,
+      inputs: [],
+      rows: () => all.flatMap((rows) => [...rows(facts, schema)]),
+    };
   };
 }
 
 function ofTypes(
-  rows: (type: TypeDescriptor, namespace: number) => Iterable<SystemRow>,
+  rows: (type: TypeDescriptor, namespace: number, schema: SchemaSnapshot) => Iterable<SystemRow>,
 ): ObjectPart {
   return (schema, of) => {
     if (of.kind !== 'type') return undefined;
     const namespace = schema.schemaOid(of.schema);
-    return { origin: of, inputs: [namespace], rows: () => rows(of, namespace) };
+    return { origin: of, inputs: [namespace], rows: () => rows(of, namespace, schema) };
   };
 }
 
@@ -156,7 +165,7 @@ const OBJECT_PARTS: Readonly<Record<string, readonly ObjectPart[]>> = {
     ofTypes(domainConstraintRows),
   ],
   pg_depend: [
-    ofRelations(triggerDependencyRows, dependencyRows),
+    ofRelations(relationDependencyRows),
     ofTypes(typeDependencyRows),
     ofRoutines(routineDependencyRows),
   ],
@@ -186,7 +195,7 @@ const SHARED_PARTS: Readonly<Record<string, readonly SharedPart[]>> = {
   pg_database: [ofRoles(databaseRows)],
   pg_db_role_setting: [ofRoles(roleSettingRows)],
   pg_default_acl: [ofNonRelations(defaultPrivilegeRows)],
-  pg_depend: [ofNonRelations(extensionMemberRows, extensionDependencyRows)],
+  pg_depend: [ofNonRelations(extensionMemberRows, otherDependencyRows)],
   pg_description: [ofNonRelations(({ nonRelations }) => descriptionRows(nonRelations.comments))],
   pg_extension: [ofNonRelations(extensionRows)],
   pg_init_privs: [ofNonRelations(initialPrivilegeRows)],

@@ -1,17 +1,13 @@
 /**
- * Rows of `pg_trigger`, `pg_constraint` and `pg_depend` for triggers. Unlike in PostgreSQL, foreign keys have no
+ * Rows of `pg_trigger` and `pg_constraint` for triggers. Unlike in PostgreSQL, foreign keys have no
  * internal triggers in `pg_trigger`.
  */
 import { must } from '../../src/base/assert.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../catalog/routines.ts';
-import { CLASS } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { TRIGGER_FUNCTIONS } from '../functions/system/trigger-functions.ts';
-import { columnsOfSql } from './deparse-expressions.ts';
 import type { RelationFacts } from './relation-facts.ts';
-import type { DependencyAddress } from './relation-rows.ts';
-import { dependenciesByUses, depends } from './relation-rows.ts';
 import type { RelationTrigger } from './schema-snapshot.ts';
 
 /** Bits of `pg_trigger.tgtype`. */
@@ -79,30 +75,5 @@ export function* triggerConstraintRows({
       confdeltype: ' ',
       confmatchtype: ' ',
     };
-  }
-}
-
-export function* triggerDependencyRows({ relation, others }: RelationFacts): Iterable<SystemRow> {
-  if (relation.kind === 'sequence') return;
-  for (const trigger of relation.triggers ?? []) {
-    const { routine, constraint, parentOid, columns, when } = trigger;
-    const own: DependencyAddress = [CLASS.trigger, trigger.oid];
-    const table: DependencyAddress = [CLASS.relation, relation.id];
-    yield depends(own, table, 'a');
-    if (typeof routine === 'number') yield depends(own, [CLASS.function, routine], 'n');
-    if (constraint !== undefined) {
-      yield depends([CLASS.constraint, constraint.oid], own, 'i');
-      yield depends([CLASS.constraint, constraint.oid], table, 'a');
-    }
-    if (parentOid !== undefined) {
-      yield depends(own, [CLASS.trigger, parentOid], 'P');
-      yield depends(own, table, 'S');
-    }
-    const named = new Set([...columns, ...columnsOfSql(when?.sql ?? 'NULL')]);
-    for (const number of numbersOf({ relation, trigger }, named)) {
-      yield depends(own, [CLASS.relation, relation.id, number], 'n');
-    }
-    const uses = when?.uses.filter(({ relationId }) => relationId !== relation.id);
-    yield* dependenciesByUses(own, uses, others);
   }
 }

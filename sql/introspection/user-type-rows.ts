@@ -1,17 +1,15 @@
 /** System catalog rows for user-defined types, and for the row types of tables and views. */
 import type { Descriptor, TypeDescriptor } from '../catalog/descriptors.ts';
-import { asRelation, typeOf } from '../catalog/descriptors.ts';
+import { asRelation } from '../catalog/descriptors.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
-import { CLASS, OWNER } from '../catalog/system/oids.ts';
+import { OWNER } from '../catalog/system/oids.ts';
 import { ownedColumns } from '../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { typeRow } from '../catalog/system/type-rows.ts';
 import { must } from '../../src/base/assert.ts';
-import { isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { arrayOf, arrayOidOf, typeOid } from '../types/sql-type.ts';
-import type { DependencyAddress } from './relation-rows.ts';
-import { attribute, depends, dependsOnTypes } from './relation-rows.ts';
+import { arrayOf, typeOid } from '../types/sql-type.ts';
+import { attribute } from './relation-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { deparseDefaultSql } from './deparse-expressions.ts';
 import type { TablePart } from './table-contents.ts';
@@ -109,22 +107,4 @@ export function domainConstraintRows(type: TypeDescriptor, namespace: number): I
     confmatchtype: ' ',
     conbin: sql,
   }));
-}
-
-export function* typeDependencyRows(type: TypeDescriptor, namespace: number): Iterable<SystemRow> {
-  const { id, domain, attributes } = type;
-  const own: DependencyAddress = [CLASS.type, id];
-  yield depends([CLASS.type, arrayOidOf(typeOf(type))], own, 'i');
-  if (isFixedOid(id)) return;
-  yield depends(own, [CLASS.schema, namespace], 'n');
-  if (attributes !== undefined) yield depends([CLASS.relation, id], own, 'i');
-  for (const [i, each] of (attributes ?? []).entries()) {
-    yield* dependsOnTypes([CLASS.relation, id, i + 1], [each.type], true);
-  }
-  if (domain === undefined) return;
-  yield* dependsOnTypes(own, [domain.base, ...(domain.defaultTypes ?? [])], true);
-  for (const { oid, types = [] } of domain.checks) {
-    yield depends([CLASS.constraint, oid], own, 'a');
-    yield* dependsOnTypes([CLASS.constraint, oid], types);
-  }
 }

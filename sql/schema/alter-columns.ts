@@ -1,49 +1,31 @@
 /** The column actions of ALTER TABLE: ADD COLUMN, DROP COLUMN, SET and DROP NOT NULL, and ALTER TYPE. */
 import type { Steps } from '../../src/base/steps.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressAt } from '../catalog/dependencies.ts';
+import type { ColumnDescriptor } from '../catalog/descriptors.ts';
+import { withEmbeddedTypes, defaultSqlOf } from '../catalog/embedded-types.ts';
+import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
+import { directDependents } from '../ddl/dependency-graph.ts';
+import { dropAll } from '../ddl/drop.ts';
+import { describeObject } from '../ddl/object-kind.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { displayName, sameType } from '../types/sql-type.ts';
-import { refuseDefault, setIdentityType } from './alter-identity.ts';
-import { addColumn, collatedType } from './create-table.ts';
-import { setDefault } from './column-defaults.ts';
-import { dropDependents } from './dependents.ts';
-import type {
-  ColumnDescriptor,
-  SequenceDescriptor,
-  TableDescriptor,
-} from '../catalog/descriptors.ts';
-import { referenceAsDependent, referencesTo, replaceInForeignKeys } from './foreign-keys.ts';
-import {
-  policiesUsingColumn,
-  policiesNaming,
-  policyAsDependent,
-  withoutPolicy,
-} from './policies.ts';
-import { checkColumnType } from './roles/type-usage.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { defaultAsDependent, usersOf } from './sequence-uses.ts';
-import { needsColumn } from '../catalog/index-parts.ts';
-import { isOnlyWidened } from './stored-form.ts';
-import { resolveTypeName, writtenType } from '../catalog/type-names.ts';
-import { readersAsDependents, usedByView, viewsOf } from './view-changes.ts';
-import { withEmbeddedTypes, defaultSqlOf } from '../catalog/embedded-types.ts';
 import { hasDomains } from '../types/user-types.ts';
-import { generatedFrom } from '../catalog/generated.ts';
-import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
-import { descendantsOf } from './inheritance-links.ts';
-import {
-  storedTriggers,
-  otherTriggers,
-  describeTrigger,
-  triggersNaming,
-} from './triggers/stored-triggers.ts';
-import { typesNamedIn } from './named-types.ts';
+import { refuseDefault, setIdentityType } from './alter-identity.ts';
 import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
-import { routinesUsing, describeRoutine } from './routines/stored-routines.ts';
+import { addColumn, collatedType } from './create-table.ts';
+import { replaceInForeignKeys } from './foreign-keys.ts';
+import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
+import { descendantsOf } from './inheritance-links.ts';
+import { typesNamedIn } from './named-types.ts';
 import { requireExecuteOnExpression } from './roles/execute-privileges.ts';
+import { checkColumnType } from './roles/type-usage.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { isOnlyWidened } from './stored-form.ts';
 
 export function* addColumnAction(
   alteration: Alteration,
@@ -114,94 +96,19 @@ export function* dropColumn(alteration: Alteration, action: Action<'drop column'
     return false;
   }
   const dropped = column ?? builder.requireColumn(name);
-  const { id } = dropped;
-  const sequences = yield* editor.sequencesOf([dropped]);
-  yield* dropColumnDependents(alteration, dropped, sequences, action.cascade);
-  builder.foreignKeys = builder.foreignKeys.filter((key) => !key.columnIds.includes(id));
-  if (needsColumn(builder.primary, dropped)) {
-    builder.dropPrimaryKey();
-    yield* editor.ports.catalog.removeName(before.schema, before.primary.name);
+  // The descendants' copies of a serial column use its sequence, and are dropped later in the statement.
+  const silently: Address[] = [];
+  for (const table of dropped.ownedSequenceId === undefined
+    ? []
+    : yield* descendantsOf(editor, before)) {
+    const copy = table.columns.find((each) => each.name === name && each.isInherited === true);
+    if (copy !== undefined) silently.push(addressAt('default', table.id, copy.defaultOid));
   }
-  for (const index of builder.indexes) {
-    if (!needsColumn(index, dropped)) continue;
-    builder.indexes = builder.indexes.filter((other) => other !== index);
-    yield* editor.ports.catalog.removeName(before.schema, index.name);
-  }
-  const { expressions } = editor.ports;
-  builder.checks = builder.checks.filter(
-    (check) => !expressions.columnsOf(parseExpression(check.sql)).includes(name),
-  );
-  builder.columns = builder.columns.filter((other) => other.id !== id);
-  builder.replaceInGroups(id, undefined);
-  for (const sequence of sequences) yield* editor.dropSequence(sequence);
+  yield* dropAll(editor, [addressAt('column', before.id, dropped.id)], {
+    cascade: action.cascade,
+    silently,
+  });
   return true;
-}
-
-/**
- * Handles the dependents of a dropped column: views, generated columns, triggers, policies, foreign keys, and defaults
- * that use the column's sequences. Drops them with `cascade`, and otherwise throws if there are any.
- */
-function* dropColumnDependents(
-  alteration: Alteration,
-  column: ColumnDescriptor,
-  sequences: readonly SequenceDescriptor[],
-  cascade: boolean,
-): Steps<void> {
-  const { editor, before, builder } = alteration;
-  const target = `column ${column.name} of table ${editor.displayName(before)}`;
-  const dependents = yield* readersAsDependents(editor, before, target, new Set(), column.id);
-  for (const { name } of generatedFrom(builder.columns, column)) {
-    const drop = function* (): Steps<void> {
-      const named = { column: { name, position: 0 }, position: 0 };
-      yield* dropColumn(alteration, { kind: 'drop column', ...named, ifExists: true, cascade });
-    };
-    dependents.push({
-      what: `column ${name} of table ${editor.displayName(before)}`,
-      on: target,
-      drop,
-    });
-  }
-  for (const trigger of triggersNaming(builder, column.name)) {
-    const drop = function* (): Steps<void> {
-      builder.triggers = storedTriggers(otherTriggers(builder, trigger));
-    };
-    if (trigger.parentOid !== undefined) yield* drop();
-    else dependents.push({ what: describeTrigger(editor, before, trigger), on: target, drop });
-  }
-  for (const place of policiesUsingColumn(before, column.id)) {
-    // Change the builder, not the catalog, because this table's descriptor is written at the end of the statement.
-    const drop = function* (): Steps<void> {
-      builder.rowSecurity = withoutPolicy(builder.rowSecurity, place.policy);
-    };
-    dependents.push({ ...policyAsDependent(editor, place, target), drop });
-  }
-  for (const sequence of sequences) {
-    for (const user of yield* usersOf(editor, sequence)) {
-      const isHere = user.table.id === before.id;
-      if (isHere && user.column.id === column.id) continue;
-      // Inherited copies of the column in descendant tables are dropped too, so they are not dependents.
-      const isTransferTarget = user.column.isInherited === true && user.column.name === column.name;
-      if (
-        isTransferTarget &&
-        (yield* descendantsOf(editor, before)).some(({ id }) => id === user.table.id)
-      )
-        continue;
-      const dependent = defaultAsDependent(editor, user, sequence);
-      // Change the builder, not the catalog, because this table's descriptor is written at the end of the statement.
-      const drop = function* (): Steps<void> {
-        const now = builder.requireColumn(user.column.name);
-        yield* setDefault(editor, builder, now, undefined);
-      };
-      dependents.push(isHere ? { ...dependent, drop } : dependent);
-    }
-  }
-  for (const reference of yield* referencesTo(editor, builder.finish())) {
-    const { from, key } = reference;
-    const goesToo = from.id === before.id && key.columnIds.includes(column.id);
-    if (goesToo || !key.referencedColumnIds.includes(column.id)) continue;
-    dependents.push(referenceAsDependent(editor, reference, target, builder));
-  }
-  yield* dropDependents(editor, target, dependents, cascade);
 }
 
 export function setNotNull(alteration: Alteration, action: Action<'set not null'>): boolean {
@@ -242,7 +149,7 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
     throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
   }
   yield* checkColumnType(editor, type);
-  yield* rejectTypeChangeIfUsed(editor, before, column);
+  yield* rejectTypeChangeIfUsed(editor, addressAt('column', before.id, column.id), column.name);
   checkGeneratedTypeChange(builder, column, action.using !== undefined);
   const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
   yield* requireExecuteOnExpression(editor, { types: inUsing });
@@ -276,35 +183,26 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   alteration.rewrite.set(id, convert);
 }
 
-function* rejectTypeChangeIfUsed(
+/** The kinds of dependents whose stored SQL would not follow a change of a column's type. */
+const TYPE_CHANGE_BLOCKERS: Partial<Record<Address['kind'], string>> = {
+  policy: 'in a policy definition',
+  trigger: 'in a trigger definition',
+  routine: 'by a function or procedure',
+  rule: 'by a view or rule',
+};
+
+export function* rejectTypeChangeIfUsed(
   editor: SchemaEditor,
-  table: TableDescriptor,
-  column: ColumnDescriptor,
+  column: Address,
+  name: string,
 ): Steps<void> {
-  const [policy] = [
-    ...policiesUsingColumn(table, column.id),
-    ...(yield* policiesNaming(editor, table.id, column.id)),
-  ];
-  if (policy !== undefined) {
-    const place = `policy ${policy.policy.name} on table ${editor.displayName(policy.table)}`;
-    throw notSupported('cannot alter type of a column used in a policy definition').with({
-      detail: `${place} depends on column "${column.name}"`,
+  for (const dependent of yield* directDependents(editor, column)) {
+    const how = TYPE_CHANGE_BLOCKERS[dependent.address.kind];
+    if (how === undefined) continue;
+    throw notSupported(`cannot alter type of a column used ${how}`).with({
+      detail: `${describeObject(editor, dependent)} depends on column "${name}"`,
     });
   }
-  const [trigger] = triggersNaming(table, column.name);
-  if (trigger !== undefined) {
-    throw notSupported('cannot alter type of a column used in a trigger definition').with({
-      detail: `${describeTrigger(editor, table, trigger)} depends on column "${column.name}"`,
-    });
-  }
-  const [routine] = yield* routinesUsing(editor, table.id, column.id);
-  if (routine !== undefined) {
-    throw notSupported('cannot alter type of a column used by a function or procedure').with({
-      detail: `${describeRoutine(editor, routine)} depends on column "${column.name}"`,
-    });
-  }
-  const [view] = yield* viewsOf(editor, table.id, column.id);
-  if (view !== undefined) throw usedByView(editor, view, column.name);
 }
 
 /** Checks that the column's default, as a value of the old type, has an assignment cast to the new type. */

@@ -1,20 +1,17 @@
 /** The constraint actions of ALTER TABLE: ADD, DROP, ALTER and VALIDATE CONSTRAINT. */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
+import { addressAt } from '../catalog/dependencies.ts';
+import { dropAll } from '../ddl/drop.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { constraintsIn } from '../objects/table/constraints/kind.ts';
 import type { TableConstraint } from '../parser/ast/ast-schema.ts';
-import { addConstraint } from './create-table.ts';
-import type { Dependent } from './dependents.ts';
-import { dropDependents } from './dependents.ts';
-import { referencedIndex } from '../catalog/descriptors.ts';
-import { referenceAsDependent, referencesTo, timingOf } from './foreign-keys.ts';
-import { takeOverIndex } from './index-options.ts';
-import { storedTriggers, otherTriggers } from './triggers/stored-triggers.ts';
 import type { Action, Alteration } from './alteration.ts';
 import { verifyLater } from './alteration.ts';
-import { viewsBrokenBy } from './indirect-readers.ts';
-import { viewsAsDependents } from './view-changes.ts';
+import { addConstraint } from './create-table.ts';
+import { timingOf } from './foreign-keys.ts';
+import { takeOverIndex } from './index-options.ts';
 import { requireExecuteOnExpression } from './roles/execute-privileges.ts';
 
 export function* addConstraintAction(
@@ -65,59 +62,21 @@ export function* dropConstraint(
 ): Steps<boolean> {
   const { editor, before, builder } = alteration;
   const { name } = action.name;
-  const { catalog } = editor.ports;
-  if (builder.checks.some((check) => check.name === name)) {
-    builder.checks = builder.checks.filter((check) => check.name !== name);
-    return true;
-  }
-  if (builder.foreignKeys.some((key) => key.name === name)) {
-    builder.foreignKeys = builder.foreignKeys.filter((key) => key.name !== name);
-    return true;
-  }
-  const trigger = builder.triggers?.find((each) => each.name === name && each.constraint);
-  if (trigger !== undefined) {
-    builder.triggers = storedTriggers(otherTriggers(builder, trigger));
-    return true;
-  }
-  yield* dropReferences(alteration, action);
-  const index = builder.indexes.find((other) => other.name === name && other.isConstraint);
-  if (index !== undefined) {
-    builder.indexes = builder.indexes.filter((other) => other !== index);
-    yield* catalog.removeName(before.schema, name);
-    return true;
-  }
-  if (builder.hasPrimaryKey && builder.primary.name === name) {
-    builder.dropPrimaryKey();
-    yield* catalog.removeName(before.schema, name);
-    alteration.rewrite ??= new Map();
+  const constraint = constraintsIn(builder.finish()).find((each) => each.name === name);
+  if (constraint !== undefined) {
+    const trigger = builder.triggers?.find((each) => each.constraint?.oid === constraint.oid);
+    const address = addressAt(
+      trigger ? 'trigger' : 'constraint',
+      before.id,
+      (trigger ?? constraint).oid,
+    );
+    yield* dropAll(editor, [address], action);
     return true;
   }
   const message = `constraint "${name}" of relation "${before.name}" does not exist`;
   if (!action.ifExists) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
   editor.ports.notice('00000', `${message}, skipping`);
   return false;
-}
-
-/**
- * Handles the dependents of a dropped constraint: foreign keys that reference it, and views whose GROUP BY relies on it
- * as the primary key. Drops them with CASCADE, and otherwise throws if there are any.
- */
-function* dropReferences(
-  { editor, before, builder }: Alteration,
-  { name: { name }, cascade }: Action<'drop constraint'>,
-): Steps<void> {
-  const table = builder.finish();
-  const dependents: Dependent[] = [];
-  for (const reference of yield* referencesTo(editor, table)) {
-    if (referencedIndex(table, reference.key.referencedColumnIds)?.name !== name) continue;
-    dependents.push(referenceAsDependent(editor, reference, `index ${name}`, builder));
-  }
-  const target = `constraint ${name} on table ${editor.displayName(before)}`;
-  if (table.hasPrimaryKey && table.primary.name === name) {
-    const views = yield* viewsBrokenBy(editor, { ...before, hasPrimaryKey: false });
-    dependents.push(...(yield* viewsAsDependents(editor, views, target)));
-  }
-  yield* dropDependents(editor, target, dependents, cascade);
 }
 
 export function alterConstraint(

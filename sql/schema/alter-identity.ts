@@ -3,6 +3,15 @@
  * DROP IDENTITY.
  */
 import type { Steps } from '../../src/base/steps.ts';
+import { addressOf } from '../catalog/dependencies.ts';
+import type {
+  ColumnDescriptor,
+  SequenceDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
+import { ownedSequenceIds, withOwnedSequences } from '../catalog/descriptors.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
+import { dropAll } from '../ddl/drop.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
@@ -10,15 +19,8 @@ import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
 import { addOwnedSequence } from './column-defaults.ts';
 import { invalidIdentityType } from './create-table.ts';
-import type {
-  ColumnDescriptor,
-  SequenceDescriptor,
-  TableDescriptor,
-} from '../catalog/descriptors.ts';
-import { ownedSequenceIds, withOwnedSequences } from '../catalog/descriptors.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { changeOptions } from './sequence-change.ts';
-import type { TableBuilder } from '../catalog/table-builder.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 
@@ -86,7 +88,7 @@ export function* dropIdentity(
     identity: undefined,
     defaultSql: undefined,
   });
-  if (sequence !== undefined) yield* editor.dropSequence(sequence);
+  if (sequence !== undefined) yield* dropAll(editor, [addressOf(sequence)], { cascade: false });
   return true;
 }
 

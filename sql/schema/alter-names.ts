@@ -1,4 +1,4 @@
-/** ALTER TABLE ... RENAME and SET SCHEMA. */
+/** Renames the indexes, columns and constraints of a table. */
 import type { Steps } from '../../src/base/steps.ts';
 import { SqlError, undefinedColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -6,17 +6,13 @@ import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import { isPlainIndex } from '../catalog/descriptors.ts';
+import { isPlainIndex, columnsByName } from '../catalog/descriptors.ts';
 import { usesColumn } from '../catalog/index-parts.ts';
 import type { Found } from './schema-names.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { relationNames } from './schema-change.ts';
-import { renameSequence } from './sequence-change.ts';
-import { renamedDefault } from './sequence-uses.ts';
 import { TableBuilder, checkColumnName } from '../catalog/table-builder.ts';
 import { generatedFrom } from '../catalog/generated.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
-import { columnsByName } from '../catalog/descriptors.ts';
 import { sqlWithNames } from './create-view.ts';
 import { renameInTriggers } from './triggers/stored-triggers.ts';
 
@@ -24,15 +20,6 @@ interface Alteration {
   readonly editor: SchemaEditor;
   readonly before: TableDescriptor;
   readonly builder: TableBuilder;
-}
-
-export function* renameTable(alteration: Alteration, name: string): Steps<void> {
-  const { editor, before, builder } = alteration;
-  yield* editor.requireFreeName(before.schema, name);
-  yield* editor.requireNoTypeNamed(before.schema, name);
-  yield* editor.ports.catalog.removeName(before.schema, before.name);
-  yield* editor.takeName(before.schema, name, { kind: 'table', id: before.id });
-  builder.rename(before.schema, name);
 }
 
 export function* renameIndex(
@@ -49,30 +36,7 @@ export function* renameIndex(
   yield* editor.takeName(schema, to, { kind: 'index', id: descriptor.id });
   const builder = TableBuilder.change(descriptor);
   builder.renameIndex(from, to);
-  yield* editor.writeTable(builder.finish());
-}
-
-/** Moves a table to another schema, together with its indexes and the sequences that its columns own. */
-export function* setSchema({ editor, before, builder }: Alteration, schema: string): Steps<void> {
-  const { catalog } = editor.ports;
-  if (schema === before.schema) return;
-  yield* editor.requireFreeName(schema, before.name);
-  yield* editor.requireNoTypeNamed(schema, before.name);
-  yield* catalog.removeName(before.schema, before.name);
-  yield* editor.takeName(schema, before.name, { kind: 'table', id: before.id });
-  for (const name of relationNames(builder.finish())) {
-    yield* editor.requireFreeName(schema, name);
-    yield* catalog.removeName(before.schema, name);
-    yield* editor.takeName(schema, name, { kind: 'index', id: before.id });
-  }
-  for (const sequence of yield* editor.sequencesOf(before.columns)) {
-    const after = { schema, name: sequence.name };
-    for (const column of builder.columns) {
-      builder.replaceColumn(renamedDefault(column, sequence, after));
-    }
-    yield* renameSequence(editor, sequence, after, before.id);
-  }
-  builder.rename(schema, before.name);
+  yield* editor.write(builder.finish());
 }
 
 export function renameColumn(alteration: Alteration, from: string, to: string): void {

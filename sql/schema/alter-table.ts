@@ -3,33 +3,12 @@
  * together produce one new version of the table.
  */
 import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { requirePermanentTable } from '../catalog/temporary/temporary-checks.ts';
+import { alterObject, moveOf } from '../ddl/alter-object.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
-import { addIdentity, dropIdentity, refuseDefault, setIdentity } from './alter-identity.ts';
-import {
-  renameColumn,
-  renameConstraint,
-  renameIndex,
-  renameTable,
-  setSchema,
-} from './alter-names.ts';
-import { inOrder, isEarly } from './alter-order.ts';
-import { setDefault } from './column-defaults.ts';
-import { checkMaterializedViewAction, tune, tuneIndex } from './table-tuning.ts';
-import { changeRowSecurity } from './policies.ts';
-import { setTableOwner, ownerAfter } from './roles/owners.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { preferLeaders } from './leader-preference.ts';
-import { moveSequence } from './sequence-change.ts';
-import { checkTableParameters, parametersAfter } from './storage-parameters.ts';
-import { alterView } from './view-changes.ts';
-import { dropExpression } from './generated-columns.ts';
-import { requirePermanentTable } from '../catalog/temporary/temporary-checks.ts';
-import { refuseForTypedTable, setTableType } from './typed-tables.ts';
-import { switchTriggers } from './triggers/trigger-changes.ts';
-import type { Action, Alteration } from './alteration.ts';
-import { alterWith } from './alteration.ts';
 import { addColumnAction, dropColumn, setNotNull, setType } from './alter-columns.ts';
 import {
   addConstraintAction,
@@ -37,16 +16,30 @@ import {
   alterConstraint,
   validateConstraint,
 } from './alter-constraints.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
-import type { Found } from './schema-names.ts';
+import { addIdentity, dropIdentity, refuseDefault, setIdentity } from './alter-identity.ts';
+import { renameColumn, renameConstraint, renameIndex } from './alter-names.ts';
+import { inOrder, isEarly } from './alter-order.ts';
+import type { Action, Alteration } from './alteration.ts';
+import { alterWith } from './alteration.ts';
+import { setDefault } from './column-defaults.ts';
+import { dropExpression } from './generated-columns.ts';
 import { rejectRenameBreakingViews } from './indirect-readers.ts';
+import { preferLeaders } from './leader-preference.ts';
+import { changeRowSecurity } from './policies.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import type { Found } from './schema-names.ts';
+import { checkTableParameters, parametersAfter } from './storage-parameters.ts';
+import { checkMaterializedViewAction, tune, tuneIndex } from './table-tuning.ts';
+import { switchTriggers } from './triggers/trigger-changes.ts';
+import { refuseForTypedTable, setTableType } from './typed-tables.ts';
+import { alterView } from './view-changes.ts';
 
 export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<void> {
   const [only] = statement.actions;
   const found = yield* editor.find(statement.table);
   if (found !== undefined) requireViewKind(statement, found);
   if (found?.descriptor.kind === 'sequence' && only !== undefined && appliesToSequences(only)) {
-    yield* moveSequence(editor, found.descriptor, only);
+    yield* alterObject(editor, found.descriptor, moveOf(only));
     return;
   }
   if (found?.descriptor.kind === 'view') {
@@ -167,9 +160,10 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       yield* setType(alteration, action);
       return true;
     case 'rename table':
-      yield* alteration.editor.requireCreatePrivilege(alteration.before.schema);
-      yield* renameTable(alteration, action.name.name);
-      return true;
+    case 'set schema':
+    case 'owner to':
+      alteration.moves.push(moveOf(action));
+      return false;
     case 'rename column':
       renameColumn(alteration, action.from.name, action.to.name);
       yield* rejectRenameBreakingViews(alteration.editor, builder.finish(), action.from.name);
@@ -182,12 +176,7 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       if (!action.reset) checkTableParameters(action.parameters);
       builder.parameters = parametersAfter(builder.parameters, action.parameters, action.reset);
       return builder.parameters !== alteration.before.parameters;
-    case 'owner to': {
-      const { editor, before } = alteration;
-      const owner = yield* ownerAfter(editor, before, action.name);
-      if (owner !== undefined) yield* setTableOwner(editor, before, builder, owner);
-      return owner !== undefined;
-    }
+
     case 'alter constraint':
       return alterConstraint(alteration, action);
     case 'validate constraint':
@@ -198,12 +187,7 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
     case 'row security':
       changeRowSecurity(builder, action);
       return true;
-    case 'set schema':
-      yield* setSchema(
-        alteration,
-        yield* alteration.editor.schemaToMoveTo(action.name.name, builder.schema),
-      );
-      return true;
+
     case 'leader preference': {
       const { editor, before } = alteration;
       requirePermanentTable(before);

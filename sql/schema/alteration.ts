@@ -4,18 +4,21 @@
  * dropping columns and constraints leaves the rows untouched.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError } from '../errors/sql-error.ts';
-import type { AlterTableAction, TableConstraint } from '../parser/ast/ast-schema.ts';
-import { parseExpression } from '../parser/parse.ts';
-import type { Datum } from '../types/datum.ts';
+import { wait } from '../../src/base/steps.ts';
 import type { CheckDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { alterObject } from '../ddl/alter-object.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
+import type { AlterTableAction, ObjectMove, TableConstraint } from '../parser/ast/ast-schema.ts';
+import { parseExpression } from '../parser/parse.ts';
+import type { Datum } from '../types/datum.ts';
 import type { Reference } from './foreign-keys.ts';
 import { updateReferencedTables, verifyReference } from './foreign-keys.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { TableBuilder } from '../catalog/table-builder.ts';
-import { codecOf } from '../exec/tables/table-codec.ts';
+import { changeTable, tableWithId } from './inheritance-links.ts';
 import { requireExecuteOnIndex } from './roles/execute-privileges.ts';
+import type { SchemaEditor } from './schema-change.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -34,6 +37,8 @@ export interface Alteration {
    */
   rewrite: Map<number, (row: readonly Datum[]) => Datum> | undefined;
   readonly verify: (() => Steps<void>)[];
+  /** Changes of the table's name, schema or owner. They are applied last. */
+  readonly moves: ObjectMove[];
 }
 
 /**
@@ -53,9 +58,28 @@ export function* alterWith(
     columnConstraints: [],
     rewrite: undefined,
     verify: [],
+    moves: [],
   };
   yield* editor.ports.yieldIfDue();
-  if (yield* change(alteration)) yield* finish(alteration);
+  editor.openTables.set(before.id, alteration.builder);
+  const isChanged = yield* change(alteration);
+  editor.openTables.delete(before.id);
+  if (isChanged) yield* finish(alteration);
+  for (const move of alteration.moves)
+    yield* alterObject(editor, yield* tableWithId(editor, before.id), move);
+}
+
+/** Like `changeTable`, for a change that may remove columns, indexes or foreign keys. */
+export function* alterTableById(
+  editor: SchemaEditor,
+  id: number,
+  change: (builder: TableBuilder) => void,
+): Steps<void> {
+  if (editor.openTables.has(id)) return yield* changeTable(editor, id, change);
+  yield* alterWith(editor, yield* tableWithId(editor, id), ({ builder }) => {
+    change(builder);
+    return wait(true);
+  });
 }
 
 /** Schedules the validation of a foreign key for the end of the statement, when both tables have their final form. */
@@ -77,7 +101,7 @@ function* finish(alteration: Alteration): Steps<void> {
     if (check.isNotValidated !== true) alteration.verify.push(() => rows.verifyCheck(after, check));
   }
   for (const index of alteration.newIndexes) yield* requireExecuteOnIndex(editor, before, index);
-  yield* editor.writeTable(after);
+  yield* editor.write(after);
   yield* updateReferencedTables(editor, before.foreignKeys, after);
   const kept = new Set([after.primary, ...after.indexes].map((index) => index.id));
   const given = [before.primary, ...before.indexes].filter((index) => !kept.has(index.id));

@@ -31,5 +31,5 @@ function* analyzeTable(editor: SchemaEditor, table: TableDescriptor, nowMs: numb
   const builder = TableBuilder.change(table);
   builder.statistics = statistics;
   builder.analyses = { count: (table.analyses?.count ?? 0) + 1, lastMs: nowMs };
-  yield* editor.writeTable(builder.finish());
+  yield* editor.write(builder.finish());
 }

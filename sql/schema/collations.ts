@@ -3,33 +3,26 @@
  * every table that uses it. No stored data depends on a collation's rules (ADR 0025).
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
 import { SYSTEM_COLLATIONS, collationFor } from '../catalog/collations.ts';
-import type { CollationDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { collationOfDescriptor } from '../catalog/descriptors.ts';
-import { collationIdsOf } from '../catalog/index-parts.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressOf } from '../catalog/dependencies.ts';
+import type { CollationDescriptor } from '../catalog/descriptors.ts';
 import { keyName } from '../catalog/namespaces.ts';
-import { TableBuilder } from '../catalog/table-builder.ts';
+import { alterObject } from '../ddl/alter-object.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type {
   AlterCollation,
   CreateCollation,
-  Drop,
   StorageParameter,
 } from '../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
-import { checkLocale } from '../types/text/collation.ts';
 import { TEXT } from '../types/sql-type.ts';
-import { dropColumn } from './dependent-columns.ts';
-import type { Dependent } from './dependents.ts';
-import { dropDependents } from './dependents.ts';
-import { dropOneIndex } from './drop-index.ts';
+import { checkLocale } from '../types/text/collation.ts';
 import { findCollation } from './find-collation.ts';
-import { changeOwner, ownedByUser } from './roles/owners.ts';
+import { ownedByUser } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { writtenName } from './schema-names.ts';
-import { readersAsDependents, viewsOf } from './view-changes.ts';
 
 const OPTIONS = new Set([
   'locale',
@@ -54,7 +47,7 @@ export function* createCollation(editor: SchemaEditor, statement: CreateCollatio
   yield* editor.takeName(schema, keyName('collation', name), { kind: 'collation', id });
   const { owner } = yield* ownedByUser(editor, 'T', undefined);
   const owned = owner === undefined ? {} : { owner };
-  yield* editor.writeType({ kind: 'collation', id, schema, name, version: 1, locale, ...owned });
+  yield* editor.write({ kind: 'collation', id, schema, name, version: 1, locale, ...owned });
 }
 
 function* localeOf(
@@ -143,127 +136,20 @@ export function* alterCollation(
 ): Steps<void> {
   const before = yield* requireCollation(editor, name);
   yield* editor.requireOwner(before);
-  switch (change.kind) {
-    case 'refresh version':
-      editor.ports.notice('00000', 'version has not changed');
-      return;
-    case 'owner to':
-      yield* changeOwner(editor, before, change.name);
-      return;
-    case 'rename':
-      yield* editor.requireCreatePrivilege(before.schema);
-      yield* move(editor, before, { schema: before.schema, name: change.name.name });
-      return;
-    case 'set schema': {
-      const schema = yield* editor.schemaToMoveTo(change.name.name);
-      if (schema !== before.schema) yield* move(editor, before, { schema, name: before.name });
-    }
-  }
+  if (change.kind === 'refresh version') editor.ports.notice('00000', 'version has not changed');
+  else yield* alterObject(editor, before, change);
 }
 
-function* move(
-  editor: SchemaEditor,
-  before: CollationDescriptor,
-  to: { readonly schema: string; readonly name: string },
-): Steps<void> {
-  const [view] = yield* viewsOf(editor, before.id);
-  if (view !== undefined) {
-    const message = `renaming a collation that is used by a view is not supported: ${editor.displayName(view)}`;
-    throw notSupported(message, 'Drop the view, and create it again afterwards.');
-  }
-  if (yield* editor.isNameTaken(to.schema, keyName('collation', to.name))) {
-    const message = `collation "${to.name}" already exists in schema "${to.schema}"`;
-    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
-  }
-  const { id, version } = before;
-  yield* editor.ports.catalog.removeName(before.schema, keyName('collation', before.name));
-  yield* editor.takeName(to.schema, keyName('collation', to.name), { kind: 'collation', id });
-  const after = { ...before, ...to, version: version + 1 };
-  yield* editor.writeType(after);
-  for (const table of yield* usersOf(editor, before)) {
-    const builder = TableBuilder.change(table);
-    const collation = collationOfDescriptor(after);
-    builder.columns = builder.columns.map((column) => {
-      const isOfIt = column.type.collation?.oid === id;
-      return isOfIt ? { ...column, type: { ...column.type, collation } } : column;
-    });
-    yield* editor.writeTable(builder.finish());
-  }
-}
-
-export function* commentOnCollation(
+export function* collationToDrop(
   editor: SchemaEditor,
   name: QualifiedName,
-  comment: string | undefined,
-): Steps<boolean> {
-  const before = yield* editor.findCollation(name.schema, name.name);
-  if (before === undefined) return false;
-  yield* editor.requireOwner(before);
-  yield* editor.writeType({ ...before, comment, version: before.version + 1 });
-  return true;
-}
-
-function* usersOf(editor: SchemaEditor, { id }: CollationDescriptor): Steps<TableDescriptor[]> {
-  return (yield* editor.ports.catalog.all()).filter((each): each is TableDescriptor => {
-    if (each.kind !== 'table') return false;
-    const isOfIndex = each.indexes.flatMap(collationIdsOf).includes(id);
-    return isOfIndex || each.columns.some(({ type }) => type.collation?.oid === id);
-  });
-}
-
-export function* dropCollations(editor: SchemaEditor, statement: Drop): Steps<void> {
-  for (const name of statement.names) {
-    const found = yield* editor.findCollation(name.schema, name.name);
-    if (found === undefined && statement.ifExists) {
-      const message = `collation "${writtenName(name)}" does not exist, skipping`;
-      editor.ports.notice('00000', message);
-      continue;
-    }
-    const collation = found ?? (yield* requireCollation(editor, name));
-    yield* editor.requireDropPrivilege(collation);
-    const dependents = yield* dependentsOfCollation(editor, collation);
-    const target = `collation ${editor.displayName(collation)}`;
-    yield* dropDependents(editor, target, dependents, statement.cascade);
-    yield* dropCollation(editor, collation);
+  ifExists: boolean,
+): Steps<Address | undefined> {
+  if (ifExists && (yield* editor.findCollation(name.schema, name.name)) === undefined) {
+    editor.ports.notice('00000', `collation "${writtenName(name)}" does not exist, skipping`);
+    return undefined;
   }
-}
-
-/**
- * Returns the views, indexes and columns that depend on the collation. `gone` contains the ids of tables that are being
- * dropped anyway.
- */
-export function* dependentsOfCollation(
-  editor: SchemaEditor,
-  collation: CollationDescriptor,
-  gone: ReadonlySet<number> = new Set(),
-): Steps<readonly Dependent[]> {
-  const on = `collation ${editor.displayName(collation)}`;
-  const views = yield* readersAsDependents(editor, collation, on, gone);
-  const tables = (yield* usersOf(editor, collation)).filter(({ id }) => !gone.has(id));
-  const columns = tables.flatMap((table) =>
-    table.columns
-      .filter(({ type }) => type.collation?.oid === collation.id)
-      .map(({ name }) => ({
-        what: `column ${name} of table ${editor.displayName(table)}`,
-        on,
-        drop: () => dropColumn(editor, table, name),
-      })),
-  );
-  const indexes: Dependent[] = [];
-  for (const table of tables) {
-    for (const index of table.indexes) {
-      if (!collationIdsOf(index).includes(collation.id)) continue;
-      const what = `index ${editor.displayName({ schema: table.schema, name: index.name })}`;
-      indexes.push({ what, on, drop: () => dropOneIndex(editor, table, index, true) });
-    }
-  }
-  return [...views, ...indexes, ...columns];
-}
-
-export function* dropCollation(editor: SchemaEditor, collation: CollationDescriptor): Steps<void> {
-  const { catalog, txn, lock } = editor.ports;
-  const fence = { tableId: collation.id, version: 0, keepsReads: false };
-  yield* wait(txn.bumpFence(fence, lock));
-  yield* catalog.removeName(collation.schema, keyName('collation', collation.name));
-  yield* catalog.remove(collation.id);
+  const collation = yield* requireCollation(editor, name);
+  yield* editor.requireDropPrivilege(collation);
+  return addressOf(collation);
 }

@@ -3,15 +3,15 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { ColumnDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../catalog/descriptors.ts';
 import type { TableBuilder } from '../catalog/table-builder.ts';
+import { qualifiedDefault } from '../ddl/relation-literals.ts';
 import type { SequenceOption } from '../parser/ast/ast-schema.ts';
 import type { Expr } from '../parser/ast/ast.ts';
+import { fullName } from '../parser/names/relation-names.ts';
 import { quoteLiteral } from '../parser/print/print.ts';
 import { withModifier } from '../types/sql-type.ts';
 import { typesNamedIn } from './named-types.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { createOwnedSequence } from './sequence-change.ts';
-import { addUse, linkDefault, sequencesInDefault } from './sequence-uses.ts';
-import { fullName } from '../parser/names/relation-names.ts';
 
 /**
  * Sets a column's default and returns the changed column. An undefined `expr` removes the default, and so does NULL
@@ -26,7 +26,7 @@ export function* setDefault(
   // On a domain column DEFAULT NULL is kept, because it overrides the domain's default.
   const isNone = expr === undefined || (expr.kind === 'null' && column.type.domain === undefined);
   const defaultTypes = isNone ? undefined : yield* typesNamedIn(editor, expr);
-  const linked = isNone ? undefined : yield* linkDefault(editor, expr);
+  const linked = isNone ? undefined : yield* qualifiedDefault(editor, expr);
   const { expressions } = editor.ports;
   const defaultSql =
     linked === undefined
@@ -34,29 +34,24 @@ export function* setDefault(
       : // The length limit is checked when the default is used, not here.
         // An interval keeps its modifier, because its fields determine how a literal is parsed.
         expressions.defaultSql(
-          linked.expr,
+          linked,
           column.name,
           column.type.name === 'interval' ? column.type : withModifier(column.type, -1),
           defaultTypes,
         );
   const changed = { ...column, defaultSql, defaultTypes };
   builder.replaceColumn(changed);
-  const place = { tableId: builder.id, columnId: column.id };
-  for (const { id } of linked?.sequences ?? []) yield* addUse(editor, id, place);
+
   return changed;
 }
 
 /** Gives a column the default of another column, without resolving its names again. */
-export function* copyDefault(
-  editor: SchemaEditor,
+export function copyDefault(
   builder: TableBuilder,
   column: ColumnDescriptor,
   { defaultSql, defaultTypes }: ColumnDescriptor,
-): Steps<void> {
-  if (defaultSql === undefined) return;
-  builder.replaceColumn({ ...column, defaultSql, defaultTypes });
-  const place = { tableId: builder.id, columnId: column.id };
-  for (const id of yield* sequencesInDefault(editor, defaultSql)) yield* addUse(editor, id, place);
+): void {
+  if (defaultSql !== undefined) builder.replaceColumn({ ...column, defaultSql, defaultTypes });
 }
 
 /** Creates a sequence that the column owns, and makes its `nextval` the column's default. */

@@ -3,16 +3,17 @@
  * shares the table's schema and owner. ANALYZE counts the distinct combinations of values in its columns.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressAt } from '../catalog/dependencies.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import type { ColumnGroup } from '../catalog/tuning.ts';
+import { ownerAfter } from '../ddl/alter-object.ts';
 import { SqlError, notSupported, syntaxError, undefinedColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Drop } from '../parser/ast/ast-schema.ts';
 import type { AlterStatistics, CreateStatistics } from '../parser/ast/ast-maintenance.ts';
 import type { Expr, QualifiedName } from '../parser/ast/ast.ts';
-import { ownerAfter } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { refuse } from './schema-change.ts';
 import { writtenName } from './schema-names.ts';
@@ -115,20 +116,13 @@ export function* alterStatistics(
   }
 }
 
-export function* dropStatistics(editor: SchemaEditor, { names, ifExists }: Drop): Steps<void> {
-  for (const name of names) {
-    const found = yield* find(editor, name, ifExists);
-    if (found !== undefined) yield* replace(editor, found, undefined);
-  }
-}
-
-export function* commentOnStatistics(
+export function* statisticsAddress(
   editor: SchemaEditor,
   name: QualifiedName,
-  comment: string | undefined,
-): Steps<void> {
-  const found = yield* find(editor, name, false);
-  if (found !== undefined) yield* replace(editor, found, { ...found.group, comment });
+  ifExists: boolean,
+): Steps<Address | undefined> {
+  const found = yield* find(editor, name, ifExists);
+  return found && addressAt('statistics', found.table.id, found.group.oid);
 }
 
 /** Copies the statistics objects of `source` for CREATE TABLE (LIKE ...), with generated names. */
@@ -191,10 +185,10 @@ function* find(
 function replace(
   editor: SchemaEditor,
   { table, group }: TableColumnGroup,
-  by: ColumnGroup | undefined,
+  by: ColumnGroup,
 ): Steps<void> {
   const builder = TableBuilder.change(table);
   const others = (table.traits?.columnGroups ?? []).filter(({ oid }) => oid !== group.oid);
-  builder.setTraits({ columnGroups: by === undefined ? others : [...others, by] });
-  return editor.writeTable(builder.finish());
+  builder.setTraits({ columnGroups: [...others, by] });
+  return editor.write(builder.finish());
 }

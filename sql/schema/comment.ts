@@ -2,45 +2,63 @@
  * COMMENT ON. A comment is stored in its object's descriptor and is dropped with the object. Built-in objects and
  * extensions have no descriptor, so their comments are separate catalog rows.
  */
+import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { QualifiedName } from '../parser/ast/ast.ts';
-import type { Comment } from '../parser/ast/ast-statement.ts';
-import type { ViewDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressAt, addressOf } from '../catalog/dependencies.ts';
+import type { Descriptor } from '../catalog/descriptors.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
-import { commentOnCollation } from './collations.ts';
-import { commentOnAttribute, commentOnType } from './user-types.ts';
-import { findFunction } from './function-lookup.ts';
-import { commentOnPolicy } from './policies.ts';
 import { notOwner } from '../catalog/roles/denials.ts';
 import type { Owned } from '../catalog/roles/role-privileges.ts';
 import { ownedObject } from '../catalog/roles/role-privileges.ts';
+import { CLASS } from '../catalog/system/oids.ts';
+import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import type { CatalogComment } from '../catalog/txn-catalog.ts';
+import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { namedObject } from '../introspection/named-objects.ts';
+import { schemaAddress } from '../objects/schema/kind.ts';
+import { columnsOfHolder } from '../objects/table/columns/kind.ts';
+import { constraintsIn } from '../objects/table/constraints/kind.ts';
+import type { Comment } from '../parser/ast/ast-statement.ts';
+import type { QualifiedName } from '../parser/ast/ast.ts';
+import { statisticsAddress } from './column-groups.ts';
+import { findFunction } from './function-lookup.ts';
+import { policyAddress } from './policies.ts';
 import { requireRoleAdmin } from './roles/role-changes.ts';
 import { requireRole } from './roles/role-names.ts';
-import type { Found } from './schema-names.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { CLASS } from '../catalog/system/oids.ts';
-import { namedObject } from '../introspection/named-objects.ts';
-import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import { TableBuilder } from '../catalog/table-builder.ts';
-import { commentOnStatistics } from './column-groups.ts';
 import { findRoutine } from './routines/named-routines.ts';
-import { replaceRoutine } from './routines/stored-routines.ts';
-import { commentOnTrigger } from './triggers/trigger-changes.ts';
-import { commentOnSearchObject } from './search-objects.ts';
 import { requireRoutine } from './routines/routine-changes.ts';
-import type { TriggerDescriptor } from '../catalog/routines.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import type { Found } from './schema-names.ts';
+import { addressOfFound } from './schema-names.ts';
+import { findSearchObject } from './search-objects.ts';
+import { triggerAddress } from './triggers/trigger-changes.ts';
+import { typeToComment } from './user-types.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
-  const { objectType, name, position } = statement;
   const text = statement.text === '' ? undefined : statement.text;
+  const target = yield* targetOf(editor, statement);
+  if (target === undefined) return;
+  if ('catalog' in target) return yield* editor.catalog.writeComment({ ...target, text });
+  const { kind, value } = must(yield* editor.object(target));
+  yield* kind.setComment(editor, value, text);
+}
+
+/** A catalog object, or a database or built-in object, which is identified by its catalog table and OID. */
+type Target = Address | Omit<CatalogComment, 'text'>;
+
+/** Resolves the object of the statement, and checks that the user owns it. */
+function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | undefined> {
+  const { objectType, name, args, position } = statement;
   const named = nameOf(name, position);
-  const keep = function* (catalog: number, object: number, owned: Owned = {}): Steps<void> {
-    if (!(yield* editor.userPrivileges()).owns(owned)) throw notOwner(objectType, named.name);
-    yield* editor.ports.catalog.writeComment({ catalog, object, text });
+  const on = nameOf(statement.on ?? [], position);
+  const privileges = yield* editor.userPrivileges();
+  const ifOwned = (target: Target, owned: Owned = {}, kind: string = objectType): Target => {
+    if (privileges.owns(owned)) return target;
+    throw notOwner(kind, named.name);
   };
-  const roles = yield* editor.ports.catalog.roles();
+  const roles = yield* editor.catalog.roles();
   switch (objectType) {
     case 'table':
     case 'view':
@@ -48,96 +66,89 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
     case 'sequence':
     case 'materialized view':
     case 'foreign table':
-      yield* commentOnRelation(editor, objectType, named, text);
-      return;
+      return yield* relationTarget(editor, objectType, named);
     case 'column':
-      yield* commentOnColumn(editor, { ...statement, text });
-      return;
+      return yield* columnTarget(editor, statement);
     case 'statistics':
-      yield* commentOnStatistics(editor, named, text);
-      return;
+      return yield* statisticsAddress(editor, named, false);
     case 'policy':
-      yield* commentOnPolicy(editor, nameOf(statement.on ?? [], position), named.name, text);
-      return;
+      return yield* policyAddress(editor, on, named.name);
     case 'trigger':
-      yield* commentOnTrigger(editor, nameOf(statement.on ?? [], position), named.name, text);
-      return;
+      return yield* triggerAddress(editor, on, named.name);
     case 'constraint':
     case 'rule': {
-      const on = nameOf(statement.on ?? [], position);
-      const table = yield* requireRelation(editor, on);
-      yield* editor.requireOwner(table.descriptor, { kind: 'relation', name: on.name });
-      if (objectType === 'constraint' && table.descriptor.kind === 'table') {
-        yield* editor.writeTable(withConstraintComment(table.descriptor, named.name, text));
-        return;
-      }
-      const relation = objectType === 'rule' ? 'relation' : 'table';
-      throw missing(`${objectType} "${named.name}" for ${relation} "${on.name}"`);
+      const { descriptor } = yield* requireRelation(editor, on);
+      yield* editor.requireOwner(descriptor, { kind: 'relation', name: on.name });
+      if (objectType === 'rule') throw missing(`rule "${named.name}" for relation "${on.name}"`);
+      return constraintTarget(descriptor, named.name, `table "${on.name}"`);
     }
     case 'domain constraint':
-      yield* commentOnType(editor, nameOf(statement.on ?? [], position), text, {
-        isDomain: true,
-        constraint: named.name,
-      });
-      return;
     case 'type':
-    case 'domain':
-      yield* commentOnType(editor, named, text, { isDomain: objectType === 'domain' });
-      return;
+    case 'domain': {
+      const isOfConstraint = objectType === 'domain constraint';
+      const type = yield* typeToComment(editor, isOfConstraint ? on : named, objectType !== 'type');
+      if (typeof type === 'number') return { catalog: CLASS.type, object: type };
+      return isOfConstraint
+        ? constraintTarget(type, named.name, `domain ${type.name}`)
+        : addressOf(type);
+    }
     case 'schema':
       yield* editor.requireSchema(named.name);
       yield* editor.requireSchemaOwner(named.name);
-      yield* editor.ports.catalog.commentOnSchema(named.name, text);
-      return;
+      return yield* schemaAddress(editor, named.name);
     case 'database': {
       const oid = databaseNamed(roles, named.name)?.oid;
-      if (oid === undefined) editor.ports.warn('3D000', `database "${named.name}" does not exist`);
-      else yield* keep(CLASS.database, oid, ownedObject(roles, 'd', oid));
-      return;
+      if (oid !== undefined)
+        return ifOwned({ catalog: CLASS.database, object: oid }, ownedObject(roles, 'd', oid));
+      editor.ports.warn('3D000', `database "${named.name}" does not exist`);
+      return undefined;
     }
     case 'extension': {
-      const extensions = yield* editor.ports.catalog.extensions();
-      const found = extensions.find((extension) => extension.name === named.name);
+      const found = (yield* editor.catalog.extensions()).find((each) => each.name === named.name);
       if (found === undefined) throw missing(`extension "${named.name}"`);
-      yield* keep(CLASS.extension, found.oid, ownedObject(roles, 'e', found.oid));
-      return;
+      return ifOwned(addressAt('extension', found.oid), ownedObject(roles, 'e', found.oid));
     }
     case 'aggregate':
     case 'function':
     case 'procedure':
     case 'routine': {
-      const own = yield* findRoutine(editor, objectType, { name: named, args: statement.args });
-      if (own === undefined) {
-        yield* keep(CLASS.function, yield* findFunction(editor, { ...statement, objectType }));
-        return;
-      }
-      yield* editor.requireOwner(own, { kind: own.word, name: own.name });
-      yield* replaceRoutine(editor, own, { comment: text });
-      return;
+      const own = yield* findRoutine(editor, objectType, { name: named, args });
+      if (own !== undefined) return ifOwned(addressOf(own), own, own.word);
+      return ifOwned({
+        catalog: CLASS.function,
+        object: yield* findFunction(editor, { ...statement, objectType }),
+      });
     }
     case 'operator':
     case 'cast': {
-      const own = yield* requireRoutine(editor, objectType, { name: named, args: statement.args });
-      yield* editor.requireOwner(own, { kind: own.word, name: own.name });
-      yield* replaceRoutine(editor, own, { comment: text });
-      return;
+      const own = yield* requireRoutine(editor, objectType, { name: named, args });
+      return ifOwned(addressOf(own), own);
     }
     case 'role': {
       const role = requireRole(editor, roles, { name: named.name, position });
-      requireRoleAdmin(yield* editor.userPrivileges(), roles, role);
-      yield* editor.ports.catalog.writeComment({ catalog: CLASS.role, object: role.oid, text });
-      return;
+      requireRoleAdmin(privileges, roles, role);
+      return addressAt('role', role.oid);
     }
-    default: {
-      if (objectType === 'collation' && (yield* commentOnCollation(editor, named, text))) return;
-      if (yield* commentOnSearchObject(editor, objectType, named, text)) return;
-      const found = namedObject(objectType, named);
-      if (found === undefined) {
-        throw notSupported(`COMMENT ON ${objectType.toUpperCase()} is not supported`);
-      }
-      yield* keep(found.catalog, found.object);
+    case 'collation':
+    case 'text search configuration':
+    case 'text search dictionary': {
+      const own = yield* objectType === 'collation'
+        ? editor.findCollation(named.schema, named.name)
+        : findSearchObject(editor, objectType, named);
+      if (own !== undefined) return ifOwned(addressOf(own), own);
+      break;
     }
+    default:
   }
+  const builtIn = namedObject(objectType, named);
+  if (builtIn !== undefined) return ifOwned(builtIn);
+  throw notSupported(`COMMENT ON ${objectType.toUpperCase()} is not supported`);
+}
+
+function constraintTarget(holder: Descriptor, name: string, shownHolder: string): Address {
+  const found = constraintsIn(holder).find((each) => each.name === name);
+  if (found === undefined) throw missing(`constraint "${name}" for ${shownHolder}`);
+  return addressAt('constraint', holder.id, found.oid);
 }
 
 function missing(what: string): SqlError {
@@ -155,40 +166,17 @@ function* requireRelation(editor: SchemaEditor, name: QualifiedName): Steps<Foun
   throw yield* editor.notFoundError(name, undefinedTable(name.name));
 }
 
-function* commentOnRelation(
-  editor: SchemaEditor,
-  kind: string,
-  name: QualifiedName,
-  comment: string | undefined,
-): Steps<void> {
-  const { catalog, searchPath } = editor.ports;
-  const system = systemRelationInPath(searchPath, name.schema, name.name);
+function* relationTarget(editor: SchemaEditor, kind: string, name: QualifiedName): Steps<Target> {
+  const system = systemRelationInPath(editor.ports.searchPath, name.schema, name.name);
   if (system !== undefined) {
     if (system.kind !== kind) throw wrongKind(name, kind);
     yield* editor.requireOwner(system);
-    yield* catalog.writeComment({ catalog: CLASS.relation, object: system.id, text: comment });
-    return;
+    return { catalog: CLASS.relation, object: system.id };
   }
   const found = yield* requireRelation(editor, name);
   if (found.kind !== kind) throw wrongKind(name, kind);
-  const { descriptor } = found;
-  yield* editor.requireOwner(descriptor, { kind, name: name.name });
-  switch (descriptor.kind) {
-    case 'sequence':
-      yield* editor.changeSequence(descriptor, { comment });
-      return;
-    case 'view':
-      yield* writeView(editor, descriptor, { comment });
-      return;
-    case 'table': {
-      const table = TableBuilder.change(descriptor).finish();
-      const commented = <T extends { readonly name: string }>(index: T): T =>
-        index.name === name.name ? { ...index, comment } : index;
-      const indexes = table.indexes.map(commented);
-      const ofIndex = { indexes, primary: commented(table.primary) };
-      yield* editor.writeTable({ ...table, ...(kind === 'index' ? ofIndex : { comment }) });
-    }
-  }
+  yield* editor.requireOwner(found.descriptor, { kind, name: name.name });
+  return addressOfFound(found, name.name);
 }
 
 function wrongKind({ name }: QualifiedName, kind: string): SqlError {
@@ -196,74 +184,23 @@ function wrongKind({ name }: QualifiedName, kind: string): SqlError {
   return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${name}" is not ${article} ${kind}`);
 }
 
-function writeView(
-  editor: SchemaEditor,
-  view: ViewDescriptor,
-  changes: Partial<ViewDescriptor>,
-): Steps<void> {
-  return editor.writeView({ ...view, ...changes, version: view.version + 1 }, view);
-}
-
-function* commentOnColumn(
-  editor: SchemaEditor,
-  { name, text: comment, position }: Comment,
-): Steps<void> {
-  const column = name.at(-1) ?? '';
-  if (name.length < 2) {
-    throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'column name must be qualified');
-  }
-  const owner = nameOf(name.slice(0, -1), position);
-  const isRelation = (yield* editor.find(owner)) !== undefined;
-  if (!isRelation && (yield* commentOnAttribute(editor, owner, column, comment))) return;
-  const { kind, descriptor } = yield* requireRelation(editor, owner);
-  yield* editor.requireOwner(descriptor, { kind: 'relation', name: descriptor.name });
-  if (kind !== 'index' && descriptor.kind === 'table') {
-    const builder = TableBuilder.change(descriptor);
-    builder.replaceColumn({ ...builder.requireColumn(column), comment });
-    yield* editor.writeTable(builder.finish());
-  } else if (descriptor.kind === 'view') {
-    if (!descriptor.columns.some((each) => each.name === column)) {
-      const message = `column "${column}" of relation "${descriptor.name}" does not exist`;
-      throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
-    }
-    const commented = (each: ViewDescriptor['columns'][number]): typeof each =>
-      each.name === column ? { ...each, comment } : each;
-    yield* writeView(editor, descriptor, { columns: descriptor.columns.map(commented) });
-  } else {
-    const relation = name.at(-2) ?? '';
-    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `cannot set comment on relation "${relation}"`, {
-      detail: `This operation is not supported for ${kind === 'index' ? 'indexes' : 'sequences'}.`,
+function* columnTarget(editor: SchemaEditor, { name, position }: Comment): Steps<Address> {
+  if (name.length < 2) throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'column name must be qualified');
+  const on = nameOf(name.slice(0, -1), position);
+  const found = yield* editor.find(on);
+  const type = found === undefined ? yield* editor.findType(on.schema, on.name) : undefined;
+  const holder =
+    type?.attributes === undefined ? (yield* requireRelation(editor, on)).descriptor : type;
+  yield* editor.requireOwner(holder, { kind: 'relation', name: holder.name });
+  if (found?.kind === 'index' || found?.kind === 'sequence') {
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `cannot set comment on relation "${on.name}"`, {
+      detail: `This operation is not supported for ${found.kind === 'index' ? 'indexes' : 'sequences'}.`,
     });
   }
-}
-
-function withConstraintComment(
-  table: TableDescriptor,
-  name: string,
-  comment: string | undefined,
-): TableDescriptor {
-  const builder = TableBuilder.change(table);
-  const isOfTrigger = ({ name: own, constraint }: TriggerDescriptor): boolean =>
-    own === name && constraint !== undefined;
-  if (table.triggers?.some(isOfTrigger) === true) {
-    builder.triggers = table.triggers.map((each) =>
-      isOfTrigger(each) ? { ...each, constraintComment: comment } : each,
-    );
-    return builder.finish();
-  }
-  if (!builder.hasConstraint(name)) throw missing(`constraint "${name}" for table "${table.name}"`);
-  const ofRows = <T extends { readonly name: string }>(each: T): T =>
-    each.name === name ? { ...each, comment } : each;
-  const ofKeys = <T extends { readonly name: string; readonly isConstraint: boolean }>(
-    each: T,
-  ): T =>
-    each.isConstraint && each.name === name ? { ...each, constraintComment: comment } : each;
-  const changed = builder.finish();
-  return {
-    ...changed,
-    checks: changed.checks.map(ofRows),
-    foreignKeys: changed.foreignKeys.map(ofRows),
-    primary: ofKeys(changed.primary),
-    indexes: changed.indexes.map(ofKeys),
-  };
+  const column = columnsOfHolder(holder).find((each) => each.name === name.at(-1));
+  if (column !== undefined) return addressAt('column', holder.id, column.id);
+  throw new SqlError(
+    SQLSTATE.UNDEFINED_COLUMN,
+    `column "${name.at(-1)}" of relation "${holder.name}" does not exist`,
+  );
 }

@@ -1,21 +1,22 @@
 /** Defines the attributes of composite types for CREATE TYPE, and changes them for ALTER TYPE. */
+import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { Attribute, TypeDescriptor } from '../catalog/descriptors.ts';
+import { addressAt } from '../catalog/dependencies.ts';
+import type { Attribute, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import { resolveAnyType } from '../catalog/type-names.ts';
+import { dropAll } from '../ddl/drop.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
 import type { AttributeChange, AttributeDefinition } from '../parser/ast/ast-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { categoryOf, displayName } from '../types/sql-type.ts';
+import { rejectTypeChangeIfUsed } from './alter-columns.ts';
 import { collatedType } from './create-table.ts';
+import { rejectRenameBreakingViews } from './indirect-readers.ts';
+import { alterTableWithDescendants } from './inheritance-alter.ts';
 import { checkColumnType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { alterStatement } from './dependent-columns.ts';
-import { dropDependents } from './dependents.ts';
-import { alterTableWithDescendants } from './inheritance-alter.ts';
-import { rejectRenameBreakingViews, viewsBrokenBy } from './indirect-readers.ts';
-import { descriptorsEmbedding } from './type-propagation.ts';
-import { usedByView, viewsAsDependents } from './view-changes.ts';
 import { actionFor, tablesOfType, withTypeDetached } from './typed-tables.ts';
 
 const ATTRIBUTES_MAX = 1600;
@@ -81,38 +82,31 @@ export function* alterAttributes(
       hint: 'Use ALTER ... CASCADE to alter the typed tables too.',
     });
   }
-  for (const change of changes) yield* checkViews(editor, type, change);
-  yield* editor.writeType({ ...type, ...all, version: type.version + 1 });
+  for (const change of changes) yield* handleDependents(editor, type, change);
+  const { version } = must(yield* editor.descriptor(type.id));
+  yield* editor.write({ ...type, ...all, version: version + 1 });
   for (const table of tables) {
     const statement = alterStatement(table, changes.map(actionFor));
     yield* withTypeDetached(editor, table.id, () => alterTableWithDescendants(editor, statement));
   }
 }
 
-/**
- * Rejects dropping, renaming or changing the type of an attribute that a view reads. DROP ATTRIBUTE ... CASCADE drops
- * such views instead.
- */
-function* checkViews(
+/** Drops an attribute with its dependents, or rejects renaming or retyping an attribute that a view reads. */
+function* handleDependents(
   editor: SchemaEditor,
   type: TypeDescriptor,
   change: AttributeChange,
 ): Steps<void> {
-  if (change.kind === 'add') return;
-  const { name } = change;
+  const attribute = type.attributes?.find(({ name }) => name === change.name);
+  if (change.kind === 'add' || attribute === undefined) return;
+  const address = addressAt('column', type.id, attribute.id);
+  if (change.kind === 'drop') return yield* dropAll(editor, [address], change);
+  if (change.kind === 'set type')
+    return yield* rejectTypeChangeIfUsed(editor, address, change.name);
   const attributes = type.attributes?.map((each) =>
-    each.name === name ? { ...each, name: '' } : each,
+    each === attribute ? { ...each, name: '' } : each,
   );
-  const holders = yield* descriptorsEmbedding(editor, type);
-  if (change.kind === 'rename')
-    return yield* rejectRenameBreakingViews(editor, { ...type, attributes }, name, holders);
-  const views = yield* viewsBrokenBy(editor, { ...type, attributes }, holders);
-  const [view] = views;
-  if (view === undefined) return;
-  if (change.kind === 'set type') throw usedByView(editor, view, name);
-  const target = `column ${name} of composite type ${editor.displayName(type)}`;
-  const dependents = yield* viewsAsDependents(editor, views, target);
-  yield* dropDependents(editor, target, dependents, change.cascade);
+  yield* rejectRenameBreakingViews(editor, { ...type, attributes }, change.name);
 }
 
 function* changed(
@@ -149,4 +143,14 @@ function* changed(
   }
   const type = yield* typeOfAttribute(editor, change);
   return { ...all, attributes: attributes.with(at, { ...found, type }) };
+}
+
+function alterStatement(
+  { schema, name }: TableDescriptor,
+  actions: readonly AlterTableAction[],
+): AlterTable {
+  const position = 0;
+  const table = { catalog: undefined, schema, name, position };
+  const how = { kind: 'alter table', objectType: 'table', ifExists: false, only: false } as const;
+  return { ...how, table, actions, position };
 }

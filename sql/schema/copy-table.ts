@@ -115,7 +115,7 @@ export function* copyColumn(
     yield* addOwnedSequence(editor, builder, column, { schema: builder.schema, options, identity });
   }
   if (identity === undefined && defaultSql !== undefined && copied.includes('defaults')) {
-    yield* copyDefault(editor, builder, column, source);
+    copyDefault(builder, column, source);
   }
 }
 

@@ -53,7 +53,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   yield* requireExecuteOnIndex(editor, table, index);
   yield* editor.takeName(schema, name, { kind: 'index', id: table.id });
   const after = builder.finish();
-  yield* editor.writeTable(after);
+  yield* editor.write(after);
   if (buildLater === undefined || !isBuilding) yield* rows.fillIndex(after, index);
   else {
     const build = { tableId: table.id, indexId: index.id };

@@ -1,5 +1,18 @@
 /** CREATE TABLE. ALTER TABLE uses the same functions to add columns and constraints. */
 import type { Steps } from '../../src/base/steps.ts';
+import { collationFor } from '../catalog/collations.ts';
+import type { NameParts } from '../catalog/constraint-names.ts';
+import type {
+  CheckDescriptor,
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
+import { collationOfDescriptor, namedIndexes } from '../catalog/descriptors.ts';
+import { withEmbeddedTypes } from '../catalog/embedded-types.ts';
+import { TableBuilder } from '../catalog/table-builder.ts';
+import { NO_TYPES, resolveTypeName, serialType } from '../catalog/type-names.ts';
+import { withQualifiedStrings } from '../ddl/relation-literals.ts';
 import { SqlError, notSupported, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type {
@@ -14,43 +27,29 @@ import type {
   UniqueConstraint,
 } from '../parser/ast/ast-schema.ts';
 import type { Expr, QualifiedName } from '../parser/ast/ast.ts';
+import { printExpression } from '../parser/print/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isIntegerType } from '../types/sql-type.ts';
-import { collationFor } from '../catalog/collations.ts';
-import type { NameParts } from '../catalog/constraint-names.ts';
-import type {
-  CheckDescriptor,
-  ColumnDescriptor,
-  IndexDescriptor,
-  TableDescriptor,
-} from '../catalog/descriptors.ts';
-import { collationOfDescriptor } from '../catalog/descriptors.ts';
+import { addOwnedSequence, setDefault } from './column-defaults.ts';
+import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
+import { exclusionIndexOf } from './exclusion.ts';
 import { addForeignKey, updateReferencedTables, timingOf } from './foreign-keys.ts';
+import { checkGenerated } from './generated-columns.ts';
+import { namesOfElements } from './index-columns.ts';
+import { indexOptionsOf } from './index-options.ts';
 import { typesNamedIn } from './named-types.ts';
 import { ownedByUser } from './roles/owners.ts';
 import { checkColumnType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { relationNames } from './schema-change.ts';
-import { addOwnedSequence, setDefault } from './column-defaults.ts';
-import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
-import { tuneColumn } from './table-tuning.ts';
 import {
   checkAccessMethod,
   checkTableParameters,
   checkTablespace,
   parametersAfter,
 } from './storage-parameters.ts';
-import { TableBuilder } from '../catalog/table-builder.ts';
-import { NO_TYPES, resolveTypeName, serialType } from '../catalog/type-names.ts';
-import { printExpression } from '../parser/print/print.ts';
-import { checkGenerated } from './generated-columns.ts';
-import { indexOptionsOf } from './index-options.ts';
-import { exclusionIndexOf } from './exclusion.ts';
-import { namesOfElements } from './index-columns.ts';
+import { tuneColumn } from './table-tuning.ts';
 import { onCommitOf, schemaOfNew } from './temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
-import { withEmbeddedTypes } from '../catalog/embedded-types.ts';
-import { withQualifiedStrings } from './sequence-uses.ts';
 
 /**
  * Creates a table. Returns undefined if IF NOT EXISTS skipped it. `inherit` adds the columns of the parent tables and
@@ -136,10 +135,10 @@ export function* beginTable(
 export function* storeNewTable(editor: SchemaEditor, table: TableDescriptor): Steps<void> {
   const { schema } = table;
   yield* editor.takeName(schema, table.name, { kind: 'table', id: table.id });
-  for (const indexName of relationNames(table)) {
+  for (const indexName of namedIndexes(table).map((index) => index.name)) {
     yield* editor.takeName(schema, indexName, { kind: 'index', id: table.id });
   }
-  yield* editor.writeTable(table);
+  yield* editor.write(table);
 }
 
 /** Runs `steps` and attaches `position` to an error that they throw. */

@@ -66,7 +66,7 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
     yield* editor.requireNoTypeNamed(schema, view.name);
     yield* editor.takeName(schema, view.name, { kind: 'view', id: view.id });
   }
-  yield* editor.writeView(view, before);
+  yield* editor.write(view);
 }
 
 /** Validates and returns a view's options, from `WITH (...)` and from a trailing `WITH CHECK OPTION`. */

@@ -3,6 +3,8 @@ import type { Steps } from '../../src/base/steps.ts';
 import { chooseName } from '../catalog/constraint-names.ts';
 import type { TypeDescriptor } from '../catalog/descriptors.ts';
 import { resolveAnyType } from '../catalog/type-names.ts';
+import { descriptorsEmbedding } from '../ddl/dependency-graph.ts';
+import { qualifiedDefault, withQualifiedStrings } from '../ddl/relation-literals.ts';
 import { SqlError, datatypeMismatch, syntaxError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CheckConstraint, ColumnConstraint } from '../parser/ast/ast-schema.ts';
@@ -10,16 +12,14 @@ import type { DomainChange, WrittenDomain } from '../parser/ast/ast-types.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { domainCheckSql } from '../plan/domain-expressions.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import type { DomainCheck, DomainDefinition } from '../types/user-types.ts';
-import { domainType, embedsType } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { categoryOf, withoutDomain } from '../types/sql-type.ts';
+import type { DomainCheck, DomainDefinition } from '../types/user-types.ts';
+import { domainType, embedsType } from '../types/user-types.ts';
 import { collatedType } from './create-table.ts';
 import { typesNamedIn } from './named-types.ts';
 import { checkColumnType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { linkDefault, withQualifiedStrings } from './sequence-uses.ts';
-import { descriptorsEmbedding } from './type-propagation.ts';
 
 export function* defineDomain(
   editor: SchemaEditor,
@@ -67,9 +67,9 @@ function* withDefault(
     return { ...domain, defaultSql: undefined, defaultTypes: undefined };
   }
   const defaultTypes = yield* typesNamedIn(editor, expr);
-  const linked = yield* linkDefault(editor, expr);
+  const linked = yield* qualifiedDefault(editor, expr);
   const { expressions } = editor.ports;
-  const defaultSql = expressions.defaultSql(linked.expr, name, domain.base, defaultTypes);
+  const defaultSql = expressions.defaultSql(linked, name, domain.base, defaultTypes);
   return { ...domain, defaultSql, defaultTypes };
 }
 
@@ -107,7 +107,7 @@ export function* alterDomain(
 ): Steps<void> {
   const domain = yield* changed(editor, type.name, before, change);
   if (domain === before) return;
-  yield* editor.writeType({ ...type, domain, version: type.version + 1 });
+  yield* editor.write({ ...type, domain, version: type.version + 1 });
   const wasValid = ({ oid }: DomainCheck): boolean =>
     before.checks.some((check) => check.oid === oid && check.isNotValidated !== true);
   const checks = domain.checks.filter((check) => check.isNotValidated !== true && !wasValid(check));

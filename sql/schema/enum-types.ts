@@ -2,20 +2,20 @@
  * Defines the labels of enum types for CREATE TYPE, and changes them for ALTER TYPE. Rows never need rewriting, because
  * they store a label's rank (see enumeration.ts).
  */
+import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { TypeDescriptor } from '../catalog/descriptors.ts';
 import { conditionsIn } from '../catalog/row-security.ts';
+import { definitionOf } from '../catalog/table-kinds.ts';
+import { descriptorsReferring } from '../ddl/dependency-graph.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { TypeChange } from '../parser/ast/ast-schema.ts';
 import { quoteLiteral } from '../parser/print/print.ts';
 import type { EnumLabel } from '../types/enumeration.ts';
 import { rankAfter, rankBetween } from '../types/enumeration.ts';
-import { policiesNaming } from './policies.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { viewsOf } from './view-changes.ts';
-import { definitionOf } from '../catalog/table-kinds.ts';
 import { rejectRenameOfUsedLabel } from './label-users.ts';
+import type { SchemaEditor } from './schema-change.ts';
 
 const LABEL_BYTES = 63;
 
@@ -61,7 +61,7 @@ export function* alterLabels(
       : renamed(type.labels, change.from, change.to);
   if (labels === undefined) return;
   if (change.kind === 'rename value') yield* rejectRenameIfMentioned(editor, type, change.from);
-  yield* editor.writeType({ ...type, labels, version: type.version + 1 });
+  yield* editor.write({ ...type, labels, version: type.version + 1 });
   if (change.kind === 'rename value') yield* rejectRenameOfUsedLabel(editor, type, change.from);
 }
 
@@ -97,16 +97,32 @@ function* rejectRenameIfMentioned(
   { id }: TypeDescriptor,
   label: string,
 ): Steps<void> {
-  for (const view of yield* viewsOf(editor, id)) {
-    if (definitionOf(view)?.sql.includes(quoteLiteral(label)) !== true) continue;
-    const message = `renaming an enum label that is used by a view is not supported: ${editor.displayName(view)}`;
-    throw notSupported(message, 'Drop the view, and create it again afterwards.');
+  const refuse = (kind: string, place: string): SqlError =>
+    notSupported(
+      `renaming an enum label that is used by a ${kind} is not supported: ${place}`,
+      `Drop the ${kind}, and create it again afterwards.`,
+    );
+  const mentions = ({ sql }: { readonly sql: string }): boolean =>
+    sql.includes(quoteLiteral(label));
+  for (const reader of yield* descriptorsReferring(
+    editor,
+    id,
+    ({ from }) => from.kind === 'rule',
+  )) {
+    if (mentions(must(definitionOf(reader)))) throw refuse('view', editor.displayName(reader));
   }
-  for (const { table, policy } of yield* policiesNaming(editor, id)) {
-    if (!conditionsIn(policy).some(({ sql }) => sql.includes(quoteLiteral(label)))) continue;
-    const place = `${policy.name} on ${editor.displayName(table)}`;
-    const message = `renaming an enum label that is used by a policy is not supported: ${place}`;
-    throw notSupported(message, 'Drop the policy, and create it again afterwards.');
+  for (const table of yield* descriptorsReferring(
+    editor,
+    id,
+    ({ from }) => from.kind === 'policy',
+  )) {
+    const policy = (table.kind === 'table' ? table.rowSecurity?.policies : [])?.find((each) =>
+      conditionsIn(each).some(
+        (it) => mentions(it) && it.uses.some(({ relationId }) => relationId === id),
+      ),
+    );
+    if (policy !== undefined)
+      throw refuse('policy', `${policy.name} on ${editor.displayName(table)}`);
   }
 }
 

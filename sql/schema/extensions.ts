@@ -3,33 +3,26 @@
  * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { TYPES_OF_EXTENSIONS } from '../types/enumeration.ts';
-import { SqlError } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { CreateExtension, DropExtension } from '../parser/ast/ast-schema.ts';
-import type { TypeDescriptor } from '../catalog/descriptors.ts';
-import { dropDependents } from './dependents.ts';
-import { createTypeOfExtension } from './user-types.ts';
-import { dependentsOf, dropType } from './type-dependents.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressAt } from '../catalog/dependencies.ts';
 import { notOwner } from '../catalog/roles/denials.ts';
-import { withObject, withoutObject } from './roles/owners.ts';
 import { ownedObject } from '../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
-import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
 import { CLASS } from '../catalog/system/oids.ts';
+import type { ExtensionEntry } from '../catalog/txn-catalog.ts';
+import { dropAll } from '../ddl/drop.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { extensionOfFunction } from '../functions/extension-functions.ts';
+import type { CreateExtension, DropExtension } from '../parser/ast/ast-schema.ts';
+import { forgetPrivileges, withObject } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import {
-  PG_STAT_STATEMENTS,
   installStatStatements,
-  removeStatStatements,
-  viewsOfExtension,
+  PG_STAT_STATEMENTS,
+  setStatementStatsEnabled,
 } from './stat-statements-extension.ts';
-import type { Dependent } from './dependents.ts';
-import { readersAsDependents } from './view-changes.ts';
-import { indexesOfExtension } from './extension-indexes.ts';
-import { SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
-import { dependentsOfDictionary } from './search-objects.ts';
-import { extensionOfFunction } from '../functions/extension-functions.ts';
+import { createTypeOfExtension } from './user-types.ts';
 
 interface Extension {
   /** The version of PostgreSQL's extension that this one corresponds to. */
@@ -127,7 +120,7 @@ function* invalidateOverloads(editor: SchemaEditor, extension: string): Steps<vo
     if (each.kind !== 'overloads' || extensionOfFunction(each.name) !== extension) continue;
     const overloads = yield* catalog.descriptorInTxn(each.id);
     if (overloads?.kind !== 'overloads') continue;
-    yield* editor.writeType({ ...overloads, version: overloads.version + 1 });
+    yield* editor.write({ ...overloads, version: overloads.version + 1 });
   }
 }
 
@@ -146,60 +139,26 @@ export function* dropExtension(
 ): Steps<void> {
   const { catalog } = editor.ports;
   const known = yield* catalog.extensions();
+  const dropped: Address[] = [];
   for (const name of names) {
     const found = known.find((each) => each.name === name);
     if (found !== undefined) {
       const owned = ownedObject(yield* catalog.roles(), 'e', found.oid);
       if (!(yield* editor.userPrivileges()).owns(owned)) throw notOwner('extension', name);
-      const type = yield* typeOfExtension(editor, found);
-      const dependents = type === undefined ? [] : yield* dependentsOf(editor, type);
-      const readers = yield* readersOfExtension(editor, found);
-      yield* dropDependents(editor, `extension ${name}`, [...dependents, ...readers], cascade);
-      yield* removeExtension(editor, found);
+      dropped.push(addressAt('extension', found.oid));
       continue;
     }
     const message = `extension "${name}" does not exist`;
     if (!ifExists) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
     editor.ports.notice('00000', `${message}, skipping`);
   }
+  yield* dropAll(editor, dropped, { cascade });
 }
 
-function* typeOfExtension(
-  editor: SchemaEditor,
-  { name }: ExtensionEntry,
-): Steps<TypeDescriptor | undefined> {
-  const id = TYPES_OF_EXTENSIONS.get(name);
-  if (id === undefined) return undefined;
-  const found = yield* editor.ports.catalog.descriptorInTxn(id);
-  return found?.kind === 'type' ? found : undefined;
-}
-
-/** Returns the objects that use the extension's views, operator classes or dictionary, except those in `gone`. */
-export function* readersOfExtension(
-  editor: SchemaEditor,
-  extension: ExtensionEntry,
-  gone: ReadonlySet<number> = new Set(),
-): Steps<readonly Dependent[]> {
-  const readers = yield* indexesOfExtension(editor, extension.name, gone);
-  const dictionary = SHIPPED_DICTIONARIES.get(extension.name);
-  if (dictionary !== undefined) {
-    const on = `text search dictionary ${extension.name}`;
-    readers.push(...(yield* dependentsOfDictionary(editor, dictionary, on, gone)));
-  }
-  for (const view of yield* viewsOfExtension(editor, extension)) {
-    readers.push(
-      ...(yield* readersAsDependents(editor, view, `view ${editor.displayName(view)}`, gone)),
-    );
-  }
-  return readers;
-}
-
-/** Removes an extension with its type and views. The caller must have dropped its dependents. */
+/** Removes an extension whose members have been dropped. */
 export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry): Steps<void> {
   const { catalog } = editor.ports;
-  const type = yield* typeOfExtension(editor, extension);
-  if (type !== undefined) yield* dropType(editor, type);
-  if (extension.name === PG_STAT_STATEMENTS) yield* removeStatStatements(editor, extension);
+  if (extension.name === PG_STAT_STATEMENTS) yield* setStatementStatsEnabled(editor, false);
   yield* catalog.removeExtension(extension.name);
   yield* invalidateOverloads(editor, extension.name);
   yield* catalog.writeComment({
@@ -207,7 +166,5 @@ export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry
     object: extension.oid,
     text: undefined,
   });
-  const roles = yield* editor.rolesInTxn();
-  const left = withoutObject(roles, 'e', extension.oid);
-  if (left.objects.length < roles.objects.length) yield* editor.writeRoles(left);
+  yield* forgetPrivileges(editor, 'e', extension.oid);
 }

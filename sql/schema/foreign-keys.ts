@@ -5,13 +5,7 @@
  * with a stale descriptor.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { ForeignKeyConstraint } from '../parser/ast/ast-schema.ts';
-import type { Identifier, QualifiedName } from '../parser/ast/ast.ts';
-import { keyConversion } from '../types/casts/key-conversion.ts';
-import { displayName } from '../types/sql-type.ts';
-import type { Dependent } from './dependents.ts';
+import type { Dependency } from '../catalog/dependencies.ts';
 import type {
   ConstraintTiming,
   ForeignKeyDescriptor,
@@ -19,13 +13,21 @@ import type {
   TableDescriptor,
 } from '../catalog/descriptors.ts';
 import { referencedIndex } from '../catalog/descriptors.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { writtenName } from './schema-names.ts';
+import { isPartitioned, readTree } from '../catalog/inheritance-tree.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { persistenceOf } from '../catalog/table-kinds.ts';
-import { checkGeneratedForeignKey } from './generated-columns.ts';
-import { isPartitioned, readTree } from '../catalog/inheritance-tree.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { descriptorsReferring } from '../ddl/dependency-graph.ts';
+import { SqlError, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { ForeignKeyConstraint } from '../parser/ast/ast-schema.ts';
+import type { Identifier, QualifiedName } from '../parser/ast/ast.ts';
+import { keyConversion } from '../types/casts/key-conversion.ts';
+import { displayName } from '../types/sql-type.ts';
+import { checkGeneratedForeignKey } from './generated-columns.ts';
+import { changeTable } from './inheritance-links.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { writtenName } from './schema-names.ts';
 import { checkOnCommitReference } from './temporary-objects.ts';
 
 const KEY_COLUMNS_MAX = 32;
@@ -225,11 +227,10 @@ export function* updateReferencedTables(
     const isTo = (key: ForeignKeyDescriptor): boolean => key.referencedTableId === tableId;
     const [then, now] = [before.filter(isTo), foreignKeys.filter(isTo)];
     if (then.length === now.length && then.every((key, i) => key === now[i])) continue;
-    const table = yield* editor.ports.catalog.descriptorInTxn(tableId);
-    if (table?.kind !== 'table') continue;
-    const builder = TableBuilder.change(table);
-    noteReferrer(builder, { tableId: id, version }, now.length > 0);
-    yield* editor.writeTable(builder.finish());
+    if (editor.catalog.hasDropped(tableId)) continue;
+    yield* changeTable(editor, tableId, (builder) =>
+      noteReferrer(builder, { tableId: id, version }, now.length > 0),
+    );
   }
 }
 
@@ -277,55 +278,16 @@ export function* referencesToAncestors(
  */
 export function* referencesTo(editor: SchemaEditor, table: TableDescriptor): Steps<Reference[]> {
   const found: Reference[] = [];
-  const ids = new Set([table.id, ...(table.referencedBy ?? []).map(({ tableId }) => tableId)]);
-  for (const id of ids) {
-    const from = id === table.id ? table : yield* editor.ports.catalog.descriptorInTxn(id);
-    if (from?.kind !== 'table') continue;
+  const isKey = ({ from, to }: Dependency): boolean =>
+    from.kind === 'constraint' && to.kind === 'column';
+  for (const from of [table, ...(yield* descriptorsReferring(editor, table.id, isKey))]) {
+    if (from.kind !== 'table') continue;
     for (const key of from.foreignKeys) {
       if (key.referencedTableId === table.id && key.parentOid === undefined)
         found.push({ from, key });
     }
   }
   return found.sort((a, b) => (a.key.oid ?? Infinity) - (b.key.oid ?? Infinity));
-}
-
-/**
- * Describes a foreign key as a dependent of the object `on`. `referenced` is the builder of the referenced table if
- * that table is being altered, and undefined if it is being dropped.
- */
-export function referenceAsDependent(
-  editor: SchemaEditor,
-  { from, key }: Reference,
-  on: string,
-  referenced: TableBuilder | undefined,
-): Dependent {
-  const without = (keys: readonly ForeignKeyDescriptor[]): ForeignKeyDescriptor[] =>
-    keys.filter((other) => other.name !== key.name);
-  return {
-    what: `constraint ${key.name} on table ${editor.displayName(from)}`,
-    on,
-    *drop(): Steps<void> {
-      if (referenced?.id === from.id) {
-        referenced.foreignKeys = without(referenced.foreignKeys);
-        return;
-      }
-      const newest = yield* editor.ports.catalog.descriptorInTxn(from.id);
-      if (newest?.kind !== 'table') return;
-      const changed = yield* changeKeys(editor, newest, without(newest.foreignKeys));
-      if (referenced !== undefined) noteChanged(referenced, changed);
-    },
-  };
-}
-
-/**
- * Drops a foreign key and updates the referenced table's descriptor. Use it when the statement has no builder open for
- * the referenced table.
- */
-export function* dropForeignKey(editor: SchemaEditor, { from, key }: Reference): Steps<void> {
-  const table = yield* editor.ports.catalog.descriptorInTxn(from.id);
-  if (table?.kind !== 'table') return;
-  const left = table.foreignKeys.filter(({ name }) => name !== key.name);
-  yield* updateReferencedTables(editor, table.foreignKeys, yield* changeKeys(editor, table, left));
 }
 
 function* changeKeys(
@@ -336,7 +298,7 @@ function* changeKeys(
   const builder = TableBuilder.change(table);
   builder.foreignKeys = keys;
   const changed = builder.finish();
-  yield* editor.writeTable(changed);
+  yield* editor.write(changed);
   return changed;
 }
 

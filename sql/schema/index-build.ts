@@ -9,21 +9,22 @@
  *
  * The leader drops an index only if its build key was unlocked at two checks a minute apart.
  */
-import type { IndexBuild } from '../exec/indexes/index-filler.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { run, wait } from '../../src/base/steps.ts';
 import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { internalError } from '../errors/sql-error.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { run, wait } from '../../src/base/steps.ts';
 import { CatalogCache } from '../catalog/catalog-cache.ts';
 import { BUILD_SPAN, buildKey } from '../catalog/catalog-keys.ts';
 import { decodeGarbage, encodeGarbage } from '../catalog/descriptor-codec.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { ObjectIds } from './object-ids.ts';
 import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
-import { SchemaEditor } from './schema-change.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { TxnCatalog, readAnywhere } from '../catalog/txn-catalog.ts';
+import { internalError } from '../errors/sql-error.ts';
+import type { IndexBuild } from '../exec/indexes/index-filler.ts';
+import { KINDS } from '../objects/all-kinds.ts';
+import { ObjectIds } from './object-ids.ts';
+import { SchemaEditor } from './schema-change.ts';
 
 export interface NamedBuild extends IndexBuild {
   readonly name: string;
@@ -111,7 +112,7 @@ export function publishIndex(kv: KvClient, build: IndexBuild): Promise<boolean> 
     builder.indexes = builder.indexes.map((other) =>
       other.id === index.id ? { ...other, isBuilding: undefined } : other,
     );
-    yield* editor.writeTable(builder.finish());
+    yield* editor.write(builder.finish());
   });
 }
 
@@ -128,7 +129,7 @@ export function* dropIndex(
   const builder = TableBuilder.change(table);
   builder.indexes = builder.indexes.filter((other) => other.id !== index.id);
   yield* editor.ports.catalog.removeName(table.schema, index.name);
-  yield* editor.writeTable(builder.finish());
+  yield* editor.write(builder.finish());
   yield* editor.discard(table, [index]);
 }
 
@@ -217,8 +218,7 @@ function editorOf(
     lock: LOCK,
     searchPath: [],
     checkBody: none,
-    dropWithDependents: none,
-    expressionsCalling: none,
+    kinds: KINDS,
     truncating: none,
     isChanging: () => false,
     currentSetting: none,

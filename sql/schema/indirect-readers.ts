@@ -3,52 +3,64 @@
  * function's result, or the primary key that makes their GROUP BY valid. The catalog does not record these
  * dependencies. They are found by binding each view as if the part had been dropped.
  */
+import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import { StoredNames } from '../catalog/stored-names.ts';
 import { queryOf } from '../binder/queries/views.ts';
+import type { Address, Dependency } from '../catalog/dependencies.ts';
+import { addressAt, dependency } from '../catalog/dependencies.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { StoredNames } from '../catalog/stored-names.ts';
 import { definitionOf, kindOf } from '../catalog/table-kinds.ts';
+import { descriptorsReferring } from '../ddl/dependency-graph.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
-import { ENUM_ARRAY_OID_OFFSET } from '../types/enumeration.ts';
 import { mapFields, typeReplacer } from '../types/user-types.ts';
-import { must } from '../../src/base/assert.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';
 
 type Changed = TableDescriptor | TypeDescriptor;
 
 /** Returns the views and materialized views that bind now but would fail to bind if the catalog contained `changed`. */
-export function* viewsBrokenBy(
-  editor: SchemaEditor,
-  changed: Changed,
-  holders: readonly Descriptor[] = [],
-): Steps<Descriptor[]> {
+function* viewsBrokenBy(editor: SchemaEditor, changed: Changed): Steps<Descriptor[]> {
   const broken: Descriptor[] = [];
   const asChanged = replacing(changed);
-  for (const view of yield* viewsDependingOn(editor, [changed, ...holders])) {
-    if (yield* canBind(editor, view, asChanged)) continue;
+  for (const view of yield* viewsDependingOn(editor, changed)) {
+    // A view that reads a broken view fails too, but depends on that view and not on the change.
+    const reads = ({ id }: Descriptor): boolean =>
+      definitionOf(view)?.uses?.some(({ relationId }) => relationId === id) === true;
+    if (broken.some(reads) || (yield* canBind(editor, view, asChanged))) continue;
     if (yield* canBind(editor, view, (found) => found)) broken.push(view);
   }
   return broken;
 }
 
-/** Returns the views that read the objects or embed their row types, directly or indirectly, oldest first. */
-function* viewsDependingOn(
-  editor: SchemaEditor,
-  objects: readonly Descriptor[],
-): Steps<Descriptor[]> {
+/** Returns the views that read the object or embed its row type, directly or indirectly, oldest first. */
+function* viewsDependingOn(editor: SchemaEditor, changed: Changed): Steps<Descriptor[]> {
   const { catalog } = editor.ports;
   const views: Descriptor[] = [];
-  const ids = new Set(objects.map(({ id }) => id));
+  const ids = new Set([changed.id]);
   // The loop also visits the ids that it adds to the set.
   for (const id of ids) {
     const found = yield* catalog.descriptorInTxn(id);
     if (found !== undefined && definitionOf(found) !== undefined) views.push(found);
-    for (const reader of yield* catalog.readersOf(id)) ids.add(reader);
-    for (const holder of yield* catalog.readersOf(ENUM_ARRAY_OID_OFFSET + id)) ids.add(holder);
+    for (const reader of yield* descriptorsReferring(editor, id, passesRowsOn)) ids.add(reader.id);
   }
   return views.sort((a, b) => a.id - b.id);
+}
+
+function passesRowsOn({ from, type }: Dependency): boolean {
+  return type === 'embedded' || from.kind === 'rule' || from.kind === 'routine';
+}
+
+/** Returns the edges to `part` from the views that would fail to bind if the catalog contained `changed`. */
+export function* viewsNeeding(
+  editor: SchemaEditor,
+  part: Address,
+  changed: Changed,
+): Steps<Dependency[]> {
+  return (yield* viewsBrokenBy(editor, changed)).map((view) =>
+    dependency(addressAt('rule', view.id, definitionOf(view)?.ruleOid), part),
+  );
 }
 
 /**
@@ -105,9 +117,8 @@ export function* rejectRenameBreakingViews(
   editor: SchemaEditor,
   renamed: Changed,
   column: string,
-  holders: readonly Descriptor[] = [],
 ): Steps<void> {
-  const [view] = yield* viewsBrokenBy(editor, renamed, holders);
+  const [view] = yield* viewsBrokenBy(editor, renamed);
   if (view === undefined) return;
   throw notSupported(
     `cannot rename column "${column}" because ${kindOf(view)} ${editor.displayName(view)} uses it as a field of a row`,

@@ -167,7 +167,7 @@ function* inheritColumn(
   builder.replaceColumn(changed);
   if (defaultSql === undefined) return true;
   if (known.defaultSql !== undefined) return known.defaultSql === defaultSql;
-  yield* copyDefault(editor, builder, changed, column);
+  copyDefault(builder, changed, column);
   return true;
 }
 

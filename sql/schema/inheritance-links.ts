@@ -40,15 +40,16 @@ export function* descendantsOf(
   return [...(yield* readDescendants(table, (id) => ports.catalog.descriptorInTxn(id))).values()];
 }
 
-/** Applies `change` to the transaction's current version of a table and writes the next version. */
+/** Applies `change` to a table and writes the next version. An open table is written later by its ALTER TABLE. */
 export function* changeTable(
   editor: SchemaEditor,
   id: number,
   change: (builder: TableBuilder) => void,
 ): Steps<void> {
-  const builder = TableBuilder.change(yield* tableWithId(editor, id));
+  const open = editor.openTables.get(id);
+  const builder = open ?? TableBuilder.change(yield* tableWithId(editor, id));
   change(builder);
-  yield* editor.writeTable(builder.finish());
+  if (open === undefined) yield* editor.write(builder.finish());
 }
 
 export function changeInheritance(builder: TableBuilder, changes: Partial<Inheritance>): void {

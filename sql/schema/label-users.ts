@@ -3,27 +3,29 @@
  * not update. Views and policies are checked on every type change instead (see type-propagation.ts).
  */
 import type { Steps } from '../../src/base/steps.ts';
+import { bindParameterDefault } from '../binder/calls/routine-calls.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { Scope } from '../binder/scope.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type { Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor, TypeDescriptor } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor, RoutineParameter } from '../catalog/routines.ts';
 import { resolvedBodyOf } from '../catalog/routines.ts';
+import { currentType } from '../catalog/row-types.ts';
 import { StoredNames } from '../catalog/stored-names.ts';
+import { tableOfView } from '../catalog/triggered-views.ts';
+import { contextIn } from '../compile/row-expressions.ts';
+import { descriptorsEmbedding, descriptorsReferring } from '../ddl/dependency-graph.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
+import { typeOid } from '../types/sql-type.ts';
 import { bindInTxn } from './names-in-txn.ts';
 import { describeRoutine } from './routines/stored-routines.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { describeTrigger } from './triggers/stored-triggers.ts';
 import type { Triggered } from './triggers/stored-triggers.ts';
-import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
-import { bindParameterDefault } from '../binder/calls/routine-calls.ts';
-import { Scope } from '../binder/scope.ts';
-import { tableOfView } from '../catalog/triggered-views.ts';
-import { contextIn } from '../compile/row-expressions.ts';
-import { currentType } from '../catalog/row-types.ts';
-import { typeOid } from '../types/sql-type.ts';
+import { describeTrigger } from './triggers/stored-triggers.ts';
 
 interface StoredText {
   /** The object's description in error messages. */
@@ -40,7 +42,11 @@ export function* rejectRenameOfUsedLabel(
   type: TypeDescriptor,
   label: string,
 ): Steps<void> {
-  const all = yield* editor.ports.catalog.all();
+  const all: Descriptor[] = [];
+  const isOfText = ({ from }: Dependency): boolean =>
+    from.kind === 'routine' || from.kind === 'trigger';
+  for (const holder of [type, ...(yield* descriptorsEmbedding(editor, type))])
+    all.push(holder, ...(yield* descriptorsReferring(editor, holder.id, isOfText)));
   for (const { owner, sql, bind } of all.flatMap((each) => textsOf(editor, each))) {
     // Quotes and backslashes in the label may be escaped in the text.
     if (!sql.includes(label.split(/['"\\]/u)[0] ?? '')) continue;

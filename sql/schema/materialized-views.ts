@@ -94,7 +94,7 @@ function* beginRefresh(
   builder.renewIndexes();
   builder.setTraits({ materialized: { ...materialized, isPopulated: withData } });
   const emptied = builder.finish();
-  yield* editor.writeTable(emptied);
+  yield* editor.write(emptied);
   yield* editor.discard(view, [view.primary, ...view.indexes]);
   return emptied;
 }

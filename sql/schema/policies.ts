@@ -1,12 +1,17 @@
-/** CREATE, ALTER and DROP POLICY, and the dependencies of policies on the objects that they reference. */
+/** CREATE, ALTER and DROP POLICY. */
 import type { Steps } from '../../src/base/steps.ts';
-import type { PolicyDescriptor, RowSecurity, TableDescriptor } from '../catalog/descriptors.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressAt } from '../catalog/dependencies.ts';
+import type { Descriptor, PolicyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { PUBLIC } from '../catalog/roles/acl.ts';
-import { NO_ROW_SECURITY, conditionsIn, storedRowSecurity } from '../catalog/row-security.ts';
+import { roleWithOid } from '../catalog/roles/role-privileges.ts';
+import { NO_ROW_SECURITY, storedRowSecurity } from '../catalog/row-security.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import { TableBuilder } from '../catalog/table-builder.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
+import { dropAll } from '../ddl/drop.ts';
 import { SqlError, syntaxError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { withPart } from '../objects/common-operations.ts';
 import type {
   AlterPolicy,
   CreatePolicy,
@@ -16,12 +21,11 @@ import type {
 } from '../parser/ast/ast-policy.ts';
 import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
-import type { Dependent } from './dependents.ts';
+import { changeTable } from './inheritance-links.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { requireRole } from './roles/role-names.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { writtenName } from './schema-names.ts';
-import { roleWithOid } from '../catalog/roles/role-privileges.ts';
 
 type Conditions = Pick<PolicyDescriptor, 'using' | 'check'>;
 
@@ -49,8 +53,8 @@ function* createPolicy(editor: SchemaEditor, statement: CreatePolicy): Steps<voi
   const table = yield* requireOwnedTable(editor, statement.table);
   const conditions = yield* conditionsOf(editor, table, statement);
   requireFreePolicyName(table, name);
-  yield* writePolicies(editor, table, [
-    ...policiesOf(table),
+  yield* changePoliciesOf(editor, table, (all) => [
+    ...all,
     { name, isPermissive, command, roles, ...conditions },
   ]);
 }
@@ -63,13 +67,13 @@ function* alterPolicy(editor: SchemaEditor, statement: AlterPolicy): Steps<void>
   const conditions = yield* conditionsOf(editor, table, statement);
   const policy = requirePolicy(table, statement.name.name);
   checkClausesForCommand(policy.command, conditions);
-  yield* replacePolicy(editor, table, {
-    ...policy,
-    name: newName?.name ?? policy.name,
-    roles: roles ?? policy.roles,
-    using: conditions.using ?? policy.using,
-    check: conditions.check ?? policy.check,
-  });
+  yield* changePoliciesOf(editor, table, (all) =>
+    withPart(all, policy.oid, {
+      name: newName?.name ?? policy.name,
+      roles: roles ?? policy.roles,
+      ...conditions,
+    }),
+  );
 }
 
 function checkClausesForCommand(command: PolicyCommand, { using, check }: Conditions): void {
@@ -94,21 +98,19 @@ function* dropPolicy(editor: SchemaEditor, statement: DropPolicy): Steps<void> {
     editor.ports.notice('00000', `${what} does not exist, skipping`);
     return;
   }
-  const policy = requirePolicy(table, name.name);
-  yield* editor.requireOwner(table, { kind: 'relation', name: table.name });
-  yield* removePolicy(editor, table, policy);
+  yield* dropAll(editor, [yield* policyAddress(editor, on, name.name)], { cascade: false });
 }
 
-export function* commentOnPolicy(
+/** Resolves a policy, and checks that the user owns its table. */
+export function* policyAddress(
   editor: SchemaEditor,
   on: QualifiedName,
   name: string,
-  comment: string | undefined,
-): Steps<void> {
+): Steps<Address> {
   const table = yield* requireTable(editor, on);
-  const policy = requirePolicy(table, name);
+  const { oid } = requirePolicy(table, name);
   yield* editor.requireOwner(table, { kind: 'relation', name: table.name });
-  yield* replacePolicy(editor, table, { ...policy, comment });
+  return addressAt('policy', table.id, oid);
 }
 
 /** Applies ALTER TABLE ... ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY. */
@@ -195,106 +197,15 @@ function* conditionsOf(
   }));
 }
 
-function* replacePolicy(
+export function changePoliciesOf(
   editor: SchemaEditor,
-  table: TableDescriptor,
-  policy: PolicyDescriptor,
+  { id }: Descriptor,
+  change: (policies: readonly PolicyDescriptor[]) => readonly PolicyDescriptor[],
 ): Steps<void> {
-  const all = policiesOf(table).map((each) => (each.oid === policy.oid ? policy : each));
-  yield* writePolicies(editor, table, all);
-}
-
-function* removePolicy(
-  editor: SchemaEditor,
-  table: TableDescriptor,
-  policy: PolicyDescriptor,
-): Steps<void> {
-  const builder = TableBuilder.change(table);
-  builder.rowSecurity = withoutPolicy(table.rowSecurity, policy);
-  yield* editor.writeTable(builder.finish());
-}
-
-export function withoutPolicy(
-  security = NO_ROW_SECURITY,
-  { oid }: PolicyDescriptor,
-): RowSecurity | undefined {
-  const policies = security.policies.filter((each) => each.oid !== oid);
-  return storedRowSecurity({ ...security, policies });
-}
-
-function* writePolicies(
-  editor: SchemaEditor,
-  table: TableDescriptor,
-  policies: readonly PolicyDescriptor[],
-): Steps<void> {
-  const builder = TableBuilder.change(table);
-  builder.rowSecurity = storedRowSecurity({ ...NO_ROW_SECURITY, ...table.rowSecurity, policies });
-  yield* editor.writeTable(builder.finish());
-}
-
-// -- dependencies of policies -----------------------------------------------------------------------------------------
-
-export interface TablePolicy {
-  readonly table: TableDescriptor;
-  readonly policy: PolicyDescriptor;
-}
-
-/**
- * Returns the policies of other tables that reference the relation or type `id`. With `columnId`, returns only those
- * that need that column.
- */
-export function* policiesNaming(
-  editor: SchemaEditor,
-  id: number,
-  columnId?: number,
-): Steps<readonly TablePolicy[]> {
-  const { catalog } = editor.ports;
-  const found: TablePolicy[] = [];
-  for (const tableId of yield* catalog.readersOf(id)) {
-    const table = yield* catalog.descriptorInTxn(tableId);
-    if (table?.kind === 'table') found.push(...policiesWith(table, id, columnId));
-  }
-  return found;
-}
-
-/** Returns the table's own policies that need the given column. */
-export function policiesUsingColumn(
-  table: TableDescriptor,
-  columnId: number,
-): readonly TablePolicy[] {
-  return policiesWith(table, table.id, columnId);
-}
-
-function policiesWith(
-  table: TableDescriptor,
-  id: number,
-  columnId: number | undefined,
-): readonly TablePolicy[] {
-  return policiesOf(table).flatMap((policy) => {
-    return names(policy, id, columnId) ? [{ table, policy }] : [];
+  return changeTable(editor, id, (builder) => {
+    const before = builder.rowSecurity ?? NO_ROW_SECURITY;
+    builder.rowSecurity = storedRowSecurity({ ...before, policies: change(before.policies) });
   });
-}
-
-function names(policy: PolicyDescriptor, id: number, columnId: number | undefined): boolean {
-  const uses = conditionsIn(policy).flatMap((condition) => condition.uses);
-  return uses.some(({ relationId, columns }) => {
-    if (relationId !== id) return false;
-    return columnId === undefined || columns.some((c) => c.id === columnId && c.isNeeded);
-  });
-}
-
-export function policyAsDependent(
-  editor: SchemaEditor,
-  { table, policy }: TablePolicy,
-  on: string,
-): Dependent {
-  const what = `policy ${policy.name} on table ${editor.displayName(table)}`;
-  const drop = function* (): Steps<void> {
-    // Read the table again, because another of its policies may just have been dropped.
-    const now = yield* editor.ports.catalog.descriptorInTxn(table.id);
-    if (now?.kind === 'table') yield* removePolicy(editor, now, policy);
-  };
-  return { what, on, drop };
 }
 
 /**
@@ -318,6 +229,6 @@ export function* withoutRoleInPolicies(editor: SchemaEditor, role: number): Step
       const roles = policy.roles.filter((each) => each !== role);
       return roles.length === 0 ? [] : [{ ...policy, roles }];
     });
-    yield* writePolicies(editor, table, left);
+    yield* changePoliciesOf(editor, table, () => left);
   }
 }

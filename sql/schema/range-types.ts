@@ -85,18 +85,3 @@ function optionsByName(options: readonly RangeOption[]): ReadonlyMap<string, Typ
   }
   return given;
 }
-
-/** Returns true for a multirange type, which is created and dropped together with its range type. */
-export function isMultirange({ id, ranges }: TypeDescriptor): boolean {
-  return ranges?.multirange.oid === id;
-}
-
-/** Returns the multirange type of a range type, or undefined for any other type. */
-export function* multirangeOfType(
-  editor: SchemaEditor,
-  type: TypeDescriptor,
-): Steps<TypeDescriptor | undefined> {
-  if (type.ranges === undefined || isMultirange(type)) return undefined;
-  const found = yield* editor.ports.catalog.descriptorInTxn(type.ranges.multirange.oid);
-  return found?.kind === 'type' ? found : undefined;
-}

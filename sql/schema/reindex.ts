@@ -95,7 +95,7 @@ export function* rebuildIndexes(
     builder.changeIndex(name, (index) => ({ ...index, id: builder.newIndexId() })),
   );
   const after = builder.finish();
-  yield* editor.writeTable(after);
+  yield* editor.write(after);
   yield* editor.discard(table, old);
   for (const index of renewed) yield* editor.ports.rows.fillIndex(after, index);
 }
@@ -107,7 +107,7 @@ export function* cluster(editor: SchemaEditor, { table: name, index }: Cluster):
   if (index !== undefined) {
     const builder = TableBuilder.change(table);
     clusterOn(builder, index);
-    yield* editor.writeTable(builder.finish());
+    yield* editor.write(builder.finish());
   } else if (![table.primary, ...table.indexes].some((each) => each.isClustered)) {
     const message = `there is no previously clustered index for table "${table.name}"`;
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);

@@ -2,20 +2,15 @@
  * ALTER SCHEMA ... RENAME TO. Every descriptor stores its schema's name, so each object is moved as if by SET SCHEMA.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { isOwnable } from '../catalog/descriptors.ts';
+import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
+import { moveObject } from '../ddl/alter-object.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { objectsIn } from '../objects/schema/kind.ts';
 import type { RenameSchema } from '../parser/ast/ast-schema.ts';
-import { alterTable } from './alter-table.ts';
-import type { Descriptor } from '../catalog/descriptors.ts';
-import { alterCollation } from './collations.ts';
-import { alterType } from './user-types.ts';
 import { withSchemaName } from './roles/owners.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../catalog/txn-catalog.ts';
-import { moveRoutine } from './routines/routine-changes.ts';
-import { isSearchObject } from '../catalog/search-objects.ts';
-import { moveSearchObject } from './search-objects.ts';
 
 /** Checks a new schema name. Throws 42P06 if it is taken, and 42939 if it has the reserved prefix `pg_`. */
 export function* requireFreeSchemaName(editor: SchemaEditor, name: string): Steps<void> {
@@ -29,7 +24,7 @@ export function* requireFreeSchemaName(editor: SchemaEditor, name: string): Step
 }
 
 export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema): Steps<void> {
-  const { catalog, txn } = editor.ports;
+  const { catalog } = editor.ports;
   yield* editor.requireSchema(name);
   yield* requireFreeSchemaName(editor, to);
   yield* editor.requireSchemaOwner(name);
@@ -48,45 +43,14 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
   // The schema may contain objects that other roles own.
   const mover = editor.asSuperuser();
   // Read each object again just before moving it, because an earlier move may have taken it along.
-  for (const { id } of (yield* catalog.all()).filter((object) => object.schema === name)) {
+  for (const { id } of yield* objectsIn(editor, name)) {
     const object = yield* catalog.descriptorInTxn(id);
-    if (object?.schema === name) yield* moveObject(mover, object, to);
+    if (object?.schema === name && isOwnable(object))
+      yield* moveObject(mover, object, { schema: to, name: object.name });
   }
   for (const extension of yield* catalog.extensions()) {
     if (extension.schema === name) yield* catalog.writeExtension({ ...extension, schema: to });
   }
-  // Scanning the schema's names makes this transaction conflict with one that concurrently creates an object in the
-  // schema.
-  const cursor = txn.scan(catalog.keys.namesIn(name), undefined, { limit: 1 });
-  yield* wait(cursor.next());
-  cursor.close();
+
   yield* catalog.removeSchema(name);
-}
-
-function moveObject(editor: SchemaEditor, object: Descriptor, schema: string): Steps<void> {
-  const position = 0;
-  const name = { catalog: undefined, schema: object.schema, name: object.name, position };
-  const change = { kind: 'set schema', name: { name: schema, position }, position } as const;
-  if (object.kind === 'type')
-    return alterType(editor, { kind: 'alter type', name, change, position });
-  if (object.kind === 'routine') return moveRoutine(editor, object, { schema });
-  if (object.kind === 'overloads') return nothing();
-  if (isSearchObject(object)) return moveSearchObject(editor, object, change);
-  if (object.kind === 'collation') {
-    return alterCollation(editor, { kind: 'alter collation', name, change, position });
-  }
-  if (object.kind === 'sequence' && object.ownedBy !== undefined) return nothing();
-  return alterTable(editor, {
-    kind: 'alter table',
-    objectType: 'table',
-    ifExists: false,
-    only: false,
-    position,
-    table: name,
-    actions: [change],
-  });
-}
-
-function* nothing(): Steps<void> {
-  // An owned sequence moves with its table, and an overload list moves with its routines.
 }

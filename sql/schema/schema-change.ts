@@ -1,43 +1,40 @@
 /**
- * Writes new versions of descriptors together with their schema fences. A schema change consists of ordinary writes in
- * an ordinary transaction. Descriptors, names and fences commit or roll back with the transaction, and its later
- * statements see them immediately. The individual statements are in create-table.ts, alter-table.ts, drop-objects.ts
- * and the other files of this folder.
+ * Writes new versions of descriptors together with their schema fences and dependency edges. A schema change consists of
+ * ordinary writes in an ordinary transaction. They commit or roll back with it, and its later statements see them.
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { NewFence } from '../../src/base/kv/kv-client.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import { keepsLabels } from '../types/enumeration.ts';
-import { sameType } from '../types/sql-type.ts';
-import { rolesIn } from '../catalog/roles/databases.ts';
 import { garbageKey } from '../catalog/catalog-keys.ts';
+import type { Address } from '../catalog/dependencies.ts';
 import { encodeGarbage } from '../catalog/descriptor-codec.ts';
 import type {
-  CollationDescriptor,
   ColumnDescriptor,
+  Descriptor,
   IndexDescriptor,
   SequenceDescriptor,
   SequenceValue,
   TableDescriptor,
-  TypeDescriptor,
-  ViewDescriptor,
 } from '../catalog/descriptors.ts';
-import { ownedSequenceIds, withOwnedSequences } from '../catalog/descriptors.ts';
-import { TableBuilder } from '../catalog/table-builder.ts';
+import { ownedSequenceIds } from '../catalog/descriptors.ts';
+import { nameEntriesOf } from '../catalog/namespaces.ts';
 import { withOids } from '../catalog/part-oids.ts';
-import { readByPolicies } from '../catalog/row-security.ts';
+import { rolesIn } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
-import { propagateTypeChange } from './type-propagation.ts';
+import type { TableBuilder } from '../catalog/table-builder.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
-import { definitionOf } from '../catalog/table-kinds.ts';
-import type { OverloadsDescriptor, RoutineDescriptor } from '../catalog/routines.ts';
-import { usedByTrigger } from '../catalog/routines.ts';
-import type { SearchDescriptor } from '../catalog/search-objects.ts';
-import { updateReplicaCount, removeReplicaCount } from './table-replicas.ts';
+import type { TxnCatalog } from '../catalog/txn-catalog.ts';
+import { updateGraph } from '../ddl/dependency-graph.ts';
+import type { CatalogObject, ObjectSource } from '../ddl/object-kind.ts';
+import { findObject } from '../ddl/object-kind.ts';
+import { withNamedRelations } from '../ddl/relation-literals.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { keepsLabels } from '../types/enumeration.ts';
+import { sameType } from '../types/sql-type.ts';
 import { SchemaNames } from './schema-names.ts';
+import { updateReplicaCount } from './table-replicas.ts';
+import { propagateTypeChange } from './type-propagation.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -48,7 +45,23 @@ const RENAMES: ReadonlySet<string> = new Set([
 
 const SALT_KEY_BYTES = 32;
 
-export class SchemaEditor extends SchemaNames {
+export class SchemaEditor extends SchemaNames implements ObjectSource {
+  /** The tables that ALTER TABLE is changing. Other changes to them must go into these builders. */
+  readonly openTables = new Map<number, TableBuilder>();
+
+  get catalog(): TxnCatalog {
+    return this.ports.catalog;
+  }
+
+  /** Reads a descriptor in the transaction. That of an open table includes the changes that are not written yet. */
+  *descriptor(id: number): Steps<Descriptor | undefined> {
+    return this.openTables.get(id)?.finish() ?? (yield* this.catalog.descriptorInTxn(id));
+  }
+
+  object(address: Address): Steps<CatalogObject | undefined> {
+    return findObject(this.ports.kinds, this, address);
+  }
+
   /**
    * Returns an editor that acts as the bootstrap superuser, for the side effects of a change that the user is allowed
    * to make.
@@ -94,41 +107,47 @@ export class SchemaEditor extends SchemaNames {
   }
 
   /**
-   * Writes a new version of a table and its schema fence. The caller must register or remove the names of its indexes.
+   * Writes a version of a descriptor with its schema fence and its dependency edges, and updates the descriptors that
+   * embed it as a type. The caller must register or remove its names.
    */
-  *writeTable(changed: TableDescriptor): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
+  *write(given: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
+    const { catalog, txn, lock, unsettled } = this.ports;
     yield* this.ports.yieldIfDue();
-    const table = yield* withOids(changed, () => this.newObjectId(changed.schema));
+    const changed =
+      given.kind === 'table' ? yield* withOids(given, () => this.newObjectId(given.schema)) : given;
+    const { id, version } = changed;
+    const before = yield* catalog.descriptorInTxn(id);
+    const known = before?.kind === 'table' ? before : undefined;
+    const isAltered = known !== undefined && changed.kind === 'table';
+    if (isAltered && !isSameShape(known, changed) && this.ports.isChanging(id))
+      this.requireNotInUse(changed, 'alter');
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    const before = yield* catalog.descriptorInTxn(table.id);
-    const known = before?.kind === 'table' ? before : undefined;
-    const isReshaped = known !== undefined && !isSameShape(known, table);
-    if (isReshaped && this.ports.isChanging(table.id)) this.requireNotInUse(table, 'alter');
-    const keepsReads = known !== undefined && onlyAdds(known, table);
-    yield* wait(txn.bumpFence({ tableId: table.id, version: table.version, keepsReads }, lock));
-    yield* catalog.write(table);
-    yield* updateReplicaCount(this, known, table);
-    const { unsettled } = this.ports;
-    if (table.family !== undefined && !unsettled.has(table.id)) unsettled.set(table.id, known);
-    yield* this.#writeUses(table.id, known && readByTable(known), readByTable(table));
-    yield* propagateTypeChange(this, known, table);
+    yield* wait(
+      txn.bumpFence(
+        { tableId: id, version, keepsReads: isAltered && onlyAdds(known, changed) },
+        lock,
+      ),
+    );
+    const after = yield* withNamedRelations(catalog, changed, before);
+    yield* catalog.write(after);
+    yield* updateGraph(this, before, after);
+    if (after.kind === 'table') {
+      yield* updateReplicaCount(this, known, after);
+      if (after.family !== undefined && !unsettled.has(id)) unsettled.set(id, known);
+    }
+    yield* propagateTypeChange(this, before, after);
   }
 
-  *dropTable(table: TableDescriptor): Steps<void> {
+  /** Removes a descriptor with its names and its dependency edges. It does not look for dependents (see drop.ts). */
+  *remove(descriptor: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
     const { catalog, txn, lock } = this.ports;
+    const { id, schema } = descriptor;
     yield* this.ports.yieldIfDue();
-    yield* wait(txn.bumpFence(droppedFence(table.id), lock));
-    yield* catalog.removeName(table.schema, table.name);
-    for (const name of relationNames(table)) yield* catalog.removeName(table.schema, name);
-    for (const sequence of yield* this.sequencesOf(table.columns))
-      yield* this.dropSequence(sequence);
-    yield* catalog.remove(table.id);
-    yield* removeReplicaCount(this, table);
-    yield* this.#writeUses(table.id, readByTable(table), []);
-    yield* propagateTypeChange(this, table, undefined);
-    yield* this.discard(table, [table.primary, ...table.indexes]);
+    yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
+    for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
+    yield* catalog.remove(id);
+    yield* updateGraph(this, descriptor, undefined);
   }
 
   /**
@@ -143,23 +162,12 @@ export class SchemaEditor extends SchemaNames {
     }
   }
 
-  /**
-   * Writes a new version of a sequence. The fence only notifies the other nodes, because `nextval` checks the
-   * descriptor itself.
-   */
-  *writeSequence(sequence: SequenceDescriptor): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
-    const { id: tableId, version } = sequence;
-    yield* wait(txn.bumpFence({ tableId, version, keepsReads: false }, lock));
-    yield* catalog.write(sequence);
-  }
-
   *changeSequence(
     sequence: SequenceDescriptor,
     changes: SequenceChanges,
   ): Steps<SequenceDescriptor> {
     const changed = { ...sequence, ...changes, version: sequence.version + 1 };
-    yield* this.writeSequence(changed);
+    yield* this.write(changed);
     return changed;
   }
 
@@ -192,26 +200,8 @@ export class SchemaEditor extends SchemaNames {
     return found;
   }
 
-  /** Removes the sequence from the column that owns it. */
-  *disown({ id, ownedBy }: SequenceDescriptor): Steps<void> {
-    if (ownedBy === undefined) return;
-    const table = yield* this.ports.catalog.descriptorInTxn(ownedBy.tableId);
-    const column =
-      table?.kind === 'table'
-        ? table.columns.find((other) => other.id === ownedBy.columnId)
-        : undefined;
-    if (table?.kind !== 'table' || column === undefined) return;
-    const builder = TableBuilder.change(table);
-    const left = ownedSequenceIds(column).filter((other) => other !== id);
-    builder.replaceColumn(withOwnedSequences(column, left));
-    yield* this.writeTable(builder.finish());
-  }
-
   *dropSequence(sequence: SequenceDescriptor): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
-    yield* wait(txn.bumpFence(droppedFence(sequence.id), lock));
-    yield* catalog.removeName(sequence.schema, sequence.name);
-    yield* catalog.remove(sequence.id);
+    yield* this.remove(sequence);
     yield* this.#forgetState(sequence);
   }
 
@@ -243,69 +233,12 @@ export class SchemaEditor extends SchemaNames {
     );
   }
 
-  /** Writes a new version of a view, with its schema fence and its dependency records. */
-  *writeView(view: ViewDescriptor, before: ViewDescriptor | undefined): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
-    const { id: tableId, version } = view;
-    yield* wait(txn.bumpFence({ tableId, version, keepsReads: false }, lock));
-    yield* catalog.write(view);
-    yield* this.#writeUses(tableId, before && readByView(before), readByView(view));
-    yield* propagateTypeChange(this, before, view);
-  }
-
-  /** Updates the dependency records of the view or table `reader`, from the object ids in `had` to those in `has`. */
-  *#writeUses(reader: number, had: readonly number[] = [], has: readonly number[]): Steps<void> {
-    const { catalog } = this.ports;
-    for (const id of had) if (!has.includes(id)) yield* catalog.removeUse(id, reader);
-    for (const id of has) if (!had.includes(id)) yield* catalog.writeUse(id, reader);
-  }
-
-  /** Writes a new version of a type, collation, text search object or routine. Its fence notifies the other nodes. */
-  *writeType(
-    type:
-      | TypeDescriptor
-      | CollationDescriptor
-      | SearchDescriptor
-      | RoutineDescriptor
-      | OverloadsDescriptor,
-  ): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
-    const { id: tableId, version } = type;
-    const before = yield* catalog.descriptorInTxn(tableId);
-    yield* wait(txn.bumpFence({ tableId, version, keepsReads: false }, lock));
-    yield* catalog.write(type);
-    yield* propagateTypeChange(this, before, type);
-  }
-
-  *dropView(view: ViewDescriptor): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
-    yield* wait(txn.bumpFence(droppedFence(view.id), lock));
-    yield* catalog.removeName(view.schema, view.name);
-    yield* catalog.remove(view.id);
-    yield* this.#writeUses(view.id, readByView(view), []);
-    yield* propagateTypeChange(this, view, undefined);
-  }
-
   newStateId(): string {
     return this.ports.uniqueInt().toString(16);
   }
 }
 
 type SequenceChanges = Partial<Omit<SequenceDescriptor, 'kind' | 'id' | 'version'>>;
-
-function readByView({ uses = [], triggers = [] }: ViewDescriptor): readonly number[] {
-  return [...uses.map(({ relationId }) => relationId), ...triggers.flatMap(usedByTrigger)];
-}
-
-function readByTable(table: TableDescriptor): readonly number[] {
-  const view = definitionOf(table);
-  if (view !== undefined) return readByView(view);
-  return [...readByPolicies(table), ...(table.triggers ?? []).flatMap(usedByTrigger)];
-}
-
-function droppedFence(tableId: number): NewFence {
-  return { tableId, version: 0, keepsReads: false };
-}
 
 /**
  * Returns true if both versions have the same columns, indexes and constraints, so that rows written under one are
@@ -339,12 +272,6 @@ function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
     before.columns.every(isColumnKept) &&
     before.indexes.every(isIndexKept)
   );
-}
-
-/** Returns the names that the table's indexes occupy in its schema. */
-export function relationNames(table: TableDescriptor): string[] {
-  const names = table.indexes.map((index) => index.name);
-  return table.hasPrimaryKey ? [table.primary.name, ...names] : names;
 }
 
 export function refuse(isRefused: boolean, what: string, hint?: string): void {

@@ -7,6 +7,8 @@ import { wait } from '../../src/base/steps.ts';
 import type { FindType } from '../catalog/catalog-names.ts';
 import type { NameParts } from '../catalog/constraint-names.ts';
 import { candidateName } from '../catalog/constraint-names.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { addressAt, addressOf } from '../catalog/dependencies.ts';
 import type { NameEntry } from '../catalog/descriptor-codec.ts';
 import type {
   CollationDescriptor,
@@ -15,7 +17,7 @@ import type {
   TableDescriptor,
   TypeDescriptor,
 } from '../catalog/descriptors.ts';
-import { asRelation } from '../catalog/descriptors.ts';
+import { asRelation, namedIndexes } from '../catalog/descriptors.ts';
 import type { Namespace } from '../catalog/namespaces.ts';
 import { keyName } from '../catalog/namespaces.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
@@ -24,10 +26,13 @@ import { systemRelationInPath } from '../catalog/system/system-table.ts';
 import { materializedOf } from '../catalog/table-kinds.ts';
 import { rejectTemporarySchemaMove } from '../catalog/temporary/temporary-checks.ts';
 import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
-import { NO_TYPES, isBuiltInType } from '../catalog/type-names.ts';
+import { isBuiltInType, NO_TYPES, writtenType } from '../catalog/type-names.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/sql-type.ts';
+import { namedPart, userTypeName } from '../types/user-types.ts';
 import { SchemaPrivileges } from './schema-privileges.ts';
 
 export interface Found {
@@ -244,8 +249,26 @@ export class SchemaNames extends SchemaPrivileges {
   displayName({ schema, name }: { readonly schema: string; readonly name: string }): string {
     return this.ports.searchPath.includes(schema) ? name : `${schema}.${name}`;
   }
+
+  /** Does the same for a type. */
+  typeDisplayName(type: SqlType): string {
+    const { schema } = userTypeName(namedPart(type)) ?? {};
+    return schema === undefined || this.ports.searchPath.includes(schema)
+      ? displayName(type)
+      : writtenType(type);
+  }
 }
 
 export function writtenName(name: QualifiedName): string {
   return name.schema === undefined ? name.name : `${name.schema}.${name.name}`;
+}
+
+/** Returns the address of the relation or index that was found under `name`. */
+export function addressOfFound({ kind, descriptor }: Found, name: string): Address {
+  if (kind !== 'index' || descriptor.kind !== 'table') return addressOf(descriptor);
+  return addressAt(
+    'index',
+    descriptor.id,
+    namedIndexes(descriptor).find((each) => each.name === name)?.oid,
+  );
 }

@@ -1,17 +1,16 @@
 /** The interface through which DDL statements use their session. */
-import type { Steps } from '../../src/base/steps.ts';
 import type { SessionTxn, LockOptions, NodeInfo } from '../../src/base/kv/kv-client.ts';
-import type { SqlState } from '../errors/sqlstate.ts';
-import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
+import type { Steps } from '../../src/base/steps.ts';
 import type { SequenceDescriptor, SequenceValue, TableDescriptor } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { TxnCatalog } from '../catalog/txn-catalog.ts';
+import type { ObjectKinds } from '../ddl/object-kind.ts';
+import type { SqlState } from '../errors/sqlstate.ts';
+import type { SchemaRows } from '../exec/tables/schema-rows.ts';
+import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
+import type { SchemaExpressions } from '../plan/schema-expressions.ts';
 import type { NamedBuild } from './index-build.ts';
 import type { ObjectIds } from './object-ids.ts';
-import type { TxnCatalog } from '../catalog/txn-catalog.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import type { Dependent } from './dependents.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import type { SchemaExpressions } from '../plan/schema-expressions.ts';
-import type { SchemaRows } from '../exec/tables/schema-rows.ts';
 
 /** The role whose privileges apply to a statement. */
 export interface ActingUser {
@@ -23,6 +22,8 @@ export interface ActingUser {
 }
 
 export interface SchemaPorts {
+  /** The registry of object kinds. It is passed in, because the kinds are built on the editor. */
+  readonly kinds: ObjectKinds;
   readonly catalog: TxnCatalog;
   readonly txn: SessionTxn;
   readonly lock: LockOptions;
@@ -59,20 +60,7 @@ export interface SchemaPorts {
   truncating(tables: readonly TableDescriptor[], truncate: () => Steps<void>): Steps<void>;
   /** Validates the body of a routine that has just been written to the catalog, and throws if it is invalid. */
   checkBody(routine: RoutineDescriptor): Steps<void>;
-  /**
-   * Runs DROP TABLE ... CASCADE. It is passed in because importing it from type-dependents.ts would create an import
-   * cycle.
-   */
-  readonly dropWithDependents: (editor: SchemaEditor, table: TableDescriptor) => Steps<void>;
-  /**
-   * Finds the stored expressions that call a routine. This is `usersAsDependents`, passed in to avoid an import
-   * cycle.
-   */
-  readonly expressionsCalling: (
-    editor: SchemaEditor,
-    routine: RoutineDescriptor,
-    gone: ReadonlySet<number>,
-  ) => Steps<readonly Dependent[]>;
+
   /**
    * Returns whether an outer statement is modifying the table's rows. That can happen when the DDL runs inside a
    * routine.

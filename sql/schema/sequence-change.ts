@@ -1,24 +1,26 @@
 /** CREATE SEQUENCE, ALTER SEQUENCE, and the sequences of SERIAL and identity columns. */
 import type { Steps } from '../../src/base/steps.ts';
-import { SqlError, notSupported, syntaxError, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { AlterSequence, CreateSequence, SequenceOption } from '../parser/ast/ast-schema.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { INT8, displayName, isIntegerType } from '../types/sql-type.ts';
 import type { ColumnDescriptor, ColumnPlace, SequenceDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../catalog/descriptors.ts';
-import { changeOwner, ownedBy } from './roles/owners.ts';
 import { ownerOf } from '../catalog/roles/role-privileges.ts';
-import type { SchemaEditor } from './schema-change.ts';
-import { writtenName } from './schema-names.ts';
-import { renameInDefaults, usersOf } from './sequence-uses.ts';
-import { relationOfText } from '../parser/names/relation-names.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { NO_TYPES, resolveTypeName } from '../catalog/type-names.ts';
-import { schemaOfNew } from './temporary-objects.ts';
-import { parseExpression } from '../parser/parse.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { alterObject, moveOf } from '../ddl/alter-object.ts';
+import { edgesAround } from '../ddl/dependency-graph.ts';
+import { SqlError, syntaxError, undefinedTable } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { AlterSequence, CreateSequence, SequenceOption } from '../parser/ast/ast-schema.ts';
+import { relationOfText } from '../parser/names/relation-names.ts';
+import { parseExpression } from '../parser/parse.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { INT8, displayName, isIntegerType } from '../types/sql-type.ts';
 import { decodeText } from '../types/text-format.ts';
+import { changeTable, tableWithId } from './inheritance-links.ts';
+import { ownedBy } from './roles/owners.ts';
+import type { SchemaEditor } from './schema-change.ts';
+import { writtenName } from './schema-names.ts';
+import { schemaOfNew } from './temporary-objects.ts';
 
 const BOUNDS: ReadonlyMap<string, readonly [bigint, bigint]> = new Map([
   ['int2', [-32768n, 32767n]],
@@ -48,7 +50,6 @@ export function* createSequence(editor: SchemaEditor, statement: CreateSequence)
     type,
     options: statement.options,
     ownedBy: undefined,
-    usedBy: [],
   });
 }
 
@@ -66,57 +67,13 @@ export function* alterSequence(editor: SchemaEditor, statement: AlterSequence): 
     throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${name.name}" is not a sequence`);
   }
   if (change !== undefined) {
-    yield* moveSequence(editor, descriptor, change);
+    yield* alterObject(editor, descriptor, moveOf(change));
     return;
   }
   yield* editor.requireOwner(descriptor);
   const type =
     statement.type === undefined ? descriptor.type : resolveTypeName(statement.type, NO_TYPES);
   yield* changeOptions(editor, descriptor, type, options);
-}
-
-/** Runs RENAME TO, SET SCHEMA or OWNER TO on a sequence. ALTER TABLE accepts these for sequences too. */
-export function* moveSequence(
-  editor: SchemaEditor,
-  sequence: SequenceDescriptor,
-  { kind, name }: NonNullable<AlterSequence['change']>,
-): Steps<void> {
-  if (kind === 'owner to') {
-    yield* changeOwner(editor, sequence, name);
-    return;
-  }
-  yield* editor.requireOwner(sequence);
-  const isRename = kind === 'rename table';
-  if (!isRename && sequence.ownedBy !== undefined) {
-    const table = yield* editor.ports.catalog.descriptorInTxn(sequence.ownedBy.tableId);
-    throw notSupported('cannot move an owned sequence into another schema').with({
-      detail: `Sequence "${sequence.name}" is linked to table "${table?.name}".`,
-    });
-  }
-  if (isRename) yield* editor.requireCreatePrivilege(sequence.schema);
-  const after = {
-    schema: isRename ? sequence.schema : yield* editor.schemaToMoveTo(name.name, sequence.schema),
-    name: isRename ? name.name : sequence.name,
-  };
-  if (isRename || after.schema !== sequence.schema) yield* renameSequence(editor, sequence, after);
-}
-
-/**
- * Renames a sequence and updates the column defaults that use it. `except` is the id of a table that the caller is
- * already changing, and whose defaults the caller must update.
- */
-export function* renameSequence(
-  editor: SchemaEditor,
-  sequence: SequenceDescriptor,
-  after: { readonly schema: string; readonly name: string },
-  except?: number,
-): Steps<void> {
-  const { catalog } = editor.ports;
-  yield* editor.requireFreeName(after.schema, after.name);
-  yield* renameInDefaults(editor, sequence, after, except);
-  yield* catalog.removeName(sequence.schema, sequence.name);
-  yield* editor.takeName(after.schema, after.name, { kind: 'sequence', id: sequence.id });
-  yield* editor.changeSequence(sequence, after);
 }
 
 export function* changeOptions(
@@ -155,14 +112,15 @@ function* setOwner(
   sequence: SequenceDescriptor,
   owner: string,
 ): Steps<SequenceDescriptor> {
-  const isIdentity = (yield* usersOf(editor, sequence)).find(
-    ({ table, column }) => column.identity !== undefined && table.id === sequence.ownedBy?.tableId,
+  const identity = (yield* edgesAround(editor, sequence.id)).find(
+    ({ type }) => type === 'internal',
   );
-  if (isIdentity !== undefined) {
+  if (identity !== undefined) {
+    const table = yield* tableWithId(editor, identity.to.id);
     throw new SqlError(
       SQLSTATE.FEATURE_NOT_SUPPORTED,
       'cannot change ownership of identity sequence',
-      { detail: `Sequence "${sequence.name}" is linked to table "${isIdentity.table.name}".` },
+      { detail: `Sequence "${sequence.name}" is linked to table "${table.name}".` },
     );
   }
   const written = parseExpression(owner);
@@ -175,7 +133,7 @@ function* setOwner(
         hint: 'Specify OWNED BY table.column or OWNED BY NONE.',
       });
     }
-    yield* editor.disown(sequence);
+    yield* disown(editor, sequence);
   } else {
     const place = { schema, name: table, catalog: undefined, position: 0 };
     const found = yield* editor.findTable(place);
@@ -188,16 +146,31 @@ function* setOwner(
     }
     if (found.schema !== sequence.schema) throw inOtherSchema();
     const { id: columnId } = TableBuilder.change(found).requireColumn(name);
-    yield* editor.disown(sequence);
+    yield* disown(editor, sequence);
     // Read the table again, because `disown` may have changed it.
     const now = yield* editor.ports.catalog.descriptorInTxn(found.id);
     const builder = TableBuilder.change(now?.kind === 'table' ? now : found);
     const column = builder.requireColumn(name);
     builder.replaceColumn(withOwnedSequences(column, [...ownedSequenceIds(column), sequence.id]));
-    yield* editor.writeTable(builder.finish());
+    yield* editor.write(builder.finish());
     ownedBy = { tableId: found.id, columnId };
   }
   return yield* editor.changeSequence(sequence, { ownedBy });
+}
+
+/** Removes the sequence from the column that owns it. */
+export function* disown(editor: SchemaEditor, { id, ownedBy }: SequenceDescriptor): Steps<void> {
+  if (ownedBy === undefined) return;
+  yield* changeTable(editor, ownedBy.tableId, (builder) => {
+    const column = builder.columns.find((each) => each.id === ownedBy.columnId);
+    if (column === undefined) return;
+    builder.replaceColumn(
+      withOwnedSequences(
+        column,
+        ownedSequenceIds(column).filter((other) => other !== id),
+      ),
+    );
+  });
 }
 
 function inOtherSchema(): SqlError {
@@ -242,7 +215,7 @@ export function* createOwnedSequence(
     type: column.type,
     options,
     ownedBy,
-    usedBy: [ownedBy],
+
     owner,
   });
 }
@@ -253,13 +226,13 @@ interface NewSequence {
   readonly type: SqlType;
   readonly options: readonly SequenceOption[];
   readonly ownedBy: ColumnPlace | undefined;
-  readonly usedBy: readonly ColumnPlace[];
+
   /** OID of the owning role. Defaults to the current user. */
   readonly owner?: number | undefined;
 }
 
 function* writeSequence(editor: SchemaEditor, sequence: NewSequence): Steps<SequenceDescriptor> {
-  const { schema, name, type, usedBy } = sequence;
+  const { schema, name, type } = sequence;
   const options = optionsOf(editor, sequence.options);
   const numbers = sequenceNumbers(options, type);
   const restart = options.get('restart');
@@ -272,7 +245,7 @@ function* writeSequence(editor: SchemaEditor, sequence: NewSequence): Steps<Sequ
     schema,
     name,
     type,
-    usedBy,
+
     version: 1,
     ownedBy: sequence.ownedBy,
     id: yield* editor.newObjectId(schema),
@@ -280,7 +253,7 @@ function* writeSequence(editor: SchemaEditor, sequence: NewSequence): Steps<Sequ
     ...numbers,
     ...(first === undefined ? {} : { first }),
   };
-  yield* editor.writeSequence(descriptor);
+  yield* editor.write(descriptor);
   yield* editor.takeName(schema, name, { kind: 'sequence', id: descriptor.id });
   const owner = options.get('owned by');
   if (owner === undefined) return descriptor;

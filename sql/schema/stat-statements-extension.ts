@@ -4,7 +4,6 @@
  */
 import { assert, must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { ViewDescriptor } from '../catalog/descriptors.ts';
 import { PUBLIC, defaultAcl } from '../catalog/roles/acl.ts';
 import { databaseWithOid, withDatabase } from '../catalog/roles/databases.ts';
 import { denied } from '../catalog/roles/denials.ts';
@@ -36,28 +35,15 @@ export function* installStatStatements(
     const made = (yield* editor.find(name))?.descriptor;
     assert(made?.kind === 'view', 'a view');
     const acl = [...defaultAcl('r', BOOTSTRAP), PUBLIC_SELECT];
-    yield* editor.writeView({ ...made, acl, extensionOid: oid, version: made.version + 1 }, made);
+    yield* editor.write({ ...made, acl, extensionOid: oid, version: made.version + 1 });
   }
   yield* setStatementStatsEnabled(editor, true);
 }
 
-export function* viewsOfExtension(
+export function* setStatementStatsEnabled(
   editor: SchemaEditor,
-  { name, oid }: ExtensionEntry,
-): Steps<readonly ViewDescriptor[]> {
-  const all = name === PG_STAT_STATEMENTS ? yield* editor.ports.catalog.all() : [];
-  return all.filter((each) => each.kind === 'view').filter((view) => view.extensionOid === oid);
-}
-
-export function* removeStatStatements(
-  editor: SchemaEditor,
-  extension: ExtensionEntry,
+  countsStatements: boolean,
 ): Steps<void> {
-  for (const view of yield* viewsOfExtension(editor, extension)) yield* editor.dropView(view);
-  yield* setStatementStatsEnabled(editor, false);
-}
-
-function* setStatementStatsEnabled(editor: SchemaEditor, countsStatements: boolean): Steps<void> {
   const roles = yield* editor.rolesInTxn();
   const database = must(databaseWithOid(roles, editor.ports.catalog.database));
   yield* editor.writeRoles(withDatabase(roles, { ...database, countsStatements }));

@@ -237,7 +237,7 @@ export function* tuneIndex(
     const parameters = optionsAfter(index.parameters, action.parameters, action.reset ? [] : given);
     const builder = TableBuilder.change(table);
     builder.changeIndex(name, () => ({ ...index, parameters }));
-    yield* editor.writeTable(builder.finish());
+    yield* editor.write(builder.finish());
   } else if (action.kind === 'owner to') {
     const hint = "Change the ownership of the index's table, instead.";
     editor.ports.warn(SQLSTATE.WRONG_OBJECT_TYPE, `cannot change owner of index "${name}"`, hint);

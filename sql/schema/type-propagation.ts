@@ -8,20 +8,21 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { queryOf } from '../binder/queries/views.ts';
+import type { Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { typeOf } from '../catalog/descriptors.ts';
-import { rowTypesEmbeddedIn, typesEmbeddedIn } from '../catalog/embedded-types.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import { conditionsIn } from '../catalog/row-security.ts';
 import { typeOfDescriptor } from '../catalog/row-types.ts';
 import { StoredNames } from '../catalog/stored-names.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { definitionOf } from '../catalog/table-kinds.ts';
+import { descriptorsEmbedding, descriptorsReferring } from '../ddl/dependency-graph.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { typesAfter } from '../plan/domain-expressions.ts';
-import { ENUM_ARRAY_OID_OFFSET, keepsLabels } from '../types/enumeration.ts';
+import { keepsLabels } from '../types/enumeration.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
 import {
@@ -50,17 +51,17 @@ const propagating = new WeakSet<SchemaEditor>();
 
 /**
  * Updates the descriptors that embed a table, view or type after it has been written. `before` is undefined if it was
- * created, and `after` is undefined if it was dropped.
+ * created.
  */
 export function* propagateTypeChange(
   editor: SchemaEditor,
   before: Descriptor | undefined,
-  after: Descriptor | undefined,
+  after: Descriptor,
 ): Steps<void> {
   const [old, now] = [typeOfDescriptor(before), typeOfDescriptor(after)];
   if (now !== undefined) checkTypeComplexity(now);
-  yield* recordEmbeddedRowTypes(editor, before, after);
-  if (after === undefined || old === undefined || now === undefined) return;
+
+  if (old === undefined || now === undefined) return;
   if (propagating.has(editor) || JSON.stringify(old) === JSON.stringify(now)) return;
   const holders = yield* descriptorsEmbedding(editor, after);
   refuseForStoredValues(holders, old, after);
@@ -71,39 +72,6 @@ export function* propagateTypeChange(
     propagating.delete(editor);
   }
   if (!keepsLabels(old, now)) yield* bindReadersAgain(editor, after, holders);
-}
-
-/**
- * Records which row types a descriptor embeds. The entries go into the catalog's dependency index (`readersOf`), under
- * the OID of each row type's array type.
- */
-function* recordEmbeddedRowTypes(
-  { ports: { catalog } }: SchemaEditor,
-  before: Descriptor | undefined,
-  after: Descriptor | undefined,
-): Steps<void> {
-  const holder = (after ?? before)?.id ?? 0;
-  const [had, has] = [rowTypesEmbeddedIn(before), rowTypesEmbeddedIn(after)];
-  for (const id of had)
-    if (!has.has(id)) yield* catalog.removeUse(ENUM_ARRAY_OID_OFFSET + id, holder);
-  for (const id of has)
-    if (!had.has(id)) yield* catalog.writeUse(ENUM_ARRAY_OID_OFFSET + id, holder);
-}
-
-/** Returns all descriptors that embed the type of `held` at any depth, in order of creation. */
-export function* descriptorsEmbedding(
-  editor: SchemaEditor,
-  held: Descriptor,
-): Steps<readonly Descriptor[]> {
-  const { catalog } = editor.ports;
-  const found: Descriptor[] = held.kind === 'type' ? yield* catalog.all() : [];
-  for (const id of held.kind === 'type'
-    ? []
-    : yield* catalog.readersOf(ENUM_ARRAY_OID_OFFSET + held.id)) {
-    const holder = yield* catalog.descriptorInTxn(id);
-    if (holder !== undefined) found.push(holder);
-  }
-  return found.filter((each) => typesEmbeddedIn(each).some((type) => embedsType(type, held.id)));
 }
 
 function checkTypeComplexity(type: SqlType): void {
@@ -188,17 +156,17 @@ function* replaceEmbeddedType(
     const table = TableBuilder.change(holder).finish();
     const changed = { ...table, ...expressions.withType(holder, old, now) };
     checkStillBinds(editor, holder, old, () => expressions.withType(changed, now, now));
-    yield* editor.writeTable(changed);
+    yield* editor.write(changed);
   } else if (holder.kind === 'view') {
     const columns = mapFields(holder.columns, typesAfter(old, now));
-    yield* editor.writeView({ ...holder, columns, version }, holder);
+    yield* editor.write({ ...holder, columns, version });
   } else if (holder.kind === 'type') {
     const typeAfter = typesAfter(old, now);
     const changed = typeAfter(typeOf(holder));
     checkStillBinds(editor, holder, old, () => typesAfter(now, now)(changed));
     const { domain } = changed;
     const attributes = holder.attributes && mapFields(holder.attributes, typeAfter);
-    yield* editor.writeType({ ...holder, domain, attributes, version });
+    yield* editor.write({ ...holder, domain, attributes, version });
   }
 }
 
@@ -234,7 +202,7 @@ function* bindReadersAgain(
   const type = typeOfDescriptor(held);
   const ids = new Set<number>();
   for (const { id } of [held, ...holders]) {
-    for (const reader of yield* catalog.readersOf(id)) ids.add(reader);
+    for (const reader of yield* descriptorsReferring(editor, id, isOfQuery)) ids.add(reader.id);
   }
   for (const id of holders.filter(({ kind }) => kind === 'table').map((each) => each.id))
     ids.add(id);
@@ -276,4 +244,8 @@ function* bindAgain(
     },
     withoutInheritance,
   );
+}
+
+function isOfQuery({ from }: Dependency): boolean {
+  return from.kind === 'rule' || from.kind === 'policy';
 }

@@ -7,6 +7,7 @@ import type { Attribute, TableDescriptor, TypeDescriptor } from '../catalog/desc
 import { columnsByName, typeOf } from '../catalog/descriptors.ts';
 import { TableBuilder } from '../catalog/table-builder.ts';
 import { resolveTypeName } from '../catalog/type-names.ts';
+import { descriptorsReferring } from '../ddl/dependency-graph.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction, ColumnDefinition } from '../parser/ast/ast-schema.ts';
@@ -110,7 +111,11 @@ export function refuseForTypedTable({ traits }: TableBuilder, { kind }: AlterTab
 }
 
 export function* tablesOfType(editor: SchemaEditor, id: number): Steps<readonly TableDescriptor[]> {
-  const all = yield* editor.ports.catalog.all();
+  const all = yield* descriptorsReferring(
+    editor,
+    id,
+    ({ from, type }) => from.kind === 'relation' && type === 'normal',
+  );
   return all
     .filter((each) => each.kind === 'table')
     .filter(({ traits }) => traits?.ofTypeId === id);
@@ -140,7 +145,7 @@ function* replaceType(
   if (table?.kind !== 'table' || table.traits?.ofTypeId === ofTypeId) return ofTypeId;
   const builder = TableBuilder.change(table);
   builder.setTraits({ ofTypeId });
-  yield* editor.writeTable(builder.finish());
+  yield* editor.write(builder.finish());
   return table.traits?.ofTypeId;
 }
 

@@ -2,14 +2,13 @@
 import type { Steps } from '../../src/base/steps.ts';
 import { queryOf } from '../binder/queries/views.ts';
 import type { ViewDescriptor } from '../catalog/descriptors.ts';
-import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
+import { qualifiedDefault } from '../ddl/relation-literals.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction } from '../parser/ast/ast-schema.ts';
 import { withModifier } from '../types/sql-type.ts';
 import { viewOptionsOf } from './create-view.ts';
 import type { SchemaEditor } from './schema-change.ts';
-import { linkDefault } from './sequence-uses.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 
@@ -23,17 +22,16 @@ export function* setViewDefault(
     const message = `column "${name}" of relation "${view.name}" does not exist`;
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
   }
-  const linked = expr && (yield* linkDefault(editor, expr));
-  for (const { id } of linked?.sequences ?? []) rejectTemporaryDependency(view.id, id);
+  const linked = expr && (yield* qualifiedDefault(editor, expr));
+
   const changed = {
     ...column,
     defaultSql:
-      linked &&
-      editor.ports.expressions.defaultSql(linked.expr, name, withModifier(column.type, -1)),
+      linked && editor.ports.expressions.defaultSql(linked, name, withModifier(column.type, -1)),
     defaultOid: linked && (yield* editor.newObjectId(view.schema)),
   };
   const columns = view.columns.map((each) => (each === column ? changed : each));
-  yield* editor.writeView({ ...view, columns, version: view.version + 1 }, view);
+  yield* editor.write({ ...view, columns, version: view.version + 1 });
 }
 
 export function setViewOptions(
@@ -51,5 +49,5 @@ export function setViewOptions(
     checkOption: stays('check_option') ? view.checkOption : undefined,
     options: [...before.filter(({ name }) => stays(name)), ...(reset ? [] : parameters)],
   });
-  return editor.writeView({ ...view, ...options, version: view.version + 1 }, view);
+  return editor.write({ ...view, ...options, version: view.version + 1 });
 }

@@ -1,26 +1,27 @@
 /** Runs schema changes on `LocalKv` without a session, for tests of the catalog and of row writers. */
-import { TEXT } from '../../sql/types/sql-type.ts';
-import { run, wait } from '../../src/base/steps.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import { CatalogCache } from '../../sql/catalog/catalog-cache.ts';
-import { alterTable } from '../../sql/schema/alter-table.ts';
-import { createTableWithInheritance } from '../../sql/schema/inheritance-create.ts';
-import { createIndex } from '../../sql/schema/create-objects.ts';
-import { dropObjects, dropWithDependents, truncate } from '../../sql/schema/drop-objects.ts';
-import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
-import { SchemaEditor } from '../../sql/schema/schema-change.ts';
-import { createSequence } from '../../sql/schema/sequence-change.ts';
 import type { TableDescriptor } from '../../sql/catalog/descriptors.ts';
-import { ObjectIds } from '../../sql/schema/object-ids.ts';
+import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
 import { TxnCatalog } from '../../sql/catalog/txn-catalog.ts';
+import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
 import { TableRewrite } from '../../sql/exec/tables/table-rewrite.ts';
+import { KINDS } from '../../sql/objects/all-kinds.ts';
+import { truncate } from '../../sql/objects/table/truncate.ts';
 import { parseStatements } from '../../sql/parser/parse.ts';
 import { printExpression } from '../../sql/parser/print/print.ts';
-import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';
-import type { LocalKv } from './local-kv.ts';
+import { alterTable } from '../../sql/schema/alter-table.ts';
+import { createIndex } from '../../sql/schema/create-objects.ts';
+import { dropObjects } from '../../sql/schema/drop-objects.ts';
+import { createTableWithInheritance } from '../../sql/schema/inheritance-create.ts';
+import { ObjectIds } from '../../sql/schema/object-ids.ts';
+import { SchemaEditor } from '../../sql/schema/schema-change.ts';
 import { createSchemaWith } from '../../sql/schema/schema-elements.ts';
-import { usersAsDependents } from '../../sql/schema/type-dependents.ts';
+import { createSequence } from '../../sql/schema/sequence-change.ts';
+import { TEXT } from '../../sql/types/sql-type.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { run, wait } from '../../src/base/steps.ts';
+import type { LocalKv } from './local-kv.ts';
 
 export interface SchemaBench {
   readonly txn: KvTxn;
@@ -77,9 +78,8 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     hasPendingEvents: () => false,
     isChanging: () => false,
     truncating: (_tables, truncate) => truncate(),
-    dropWithDependents,
+    kinds: KINDS,
     checkBody: () => wait(undefined),
-    expressionsCalling: usersAsDependents,
     currentSetting: () => '',
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),

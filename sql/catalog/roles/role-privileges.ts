@@ -5,7 +5,7 @@
 import type { Acl, AclKind } from './acl.ts';
 import { PUBLIC, allPrivileges, common, defaultAcl, union, withNewOwner } from './acl.ts';
 import { describedDatabase } from './databases.ts';
-import type { ObjectKind, OwnedObject, Role, RolesDescriptor } from './roles-descriptor.ts';
+import type { OwnedObjectKind, OwnedObject, Role, RolesDescriptor } from './roles-descriptor.ts';
 import {
   BOOTSTRAP,
   DATABASE_OWNER,
@@ -63,7 +63,7 @@ export function columnsWithOwner<T extends { readonly acl?: Acl | undefined }>(
 /** Returns the owner and ACL of an object that has no descriptor, such as a schema or database. */
 export function ownedObject(
   { objects }: RolesDescriptor,
-  kind: ObjectKind,
+  kind: OwnedObjectKind,
   of: string | number,
 ): OwnedObject {
   const isIt = (each: OwnedObject): boolean => each.kind === kind && each.of === of;

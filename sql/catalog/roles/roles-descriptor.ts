@@ -62,7 +62,7 @@ export interface DefaultPrivileges {
 
 /** The owner and ACL of an object that has no descriptor. An entry is needed only if they differ from the defaults. */
 export interface OwnedObject {
-  readonly kind: ObjectKind;
+  readonly kind: OwnedObjectKind;
   /** The object's OID, or its name if it is a schema. */
   readonly of: string | number;
   readonly owner?: number | undefined;
@@ -70,7 +70,7 @@ export interface OwnedObject {
 }
 
 /** Database, function, schema, type or extension (`e`). An extension has an owner but no privileges. */
-export type ObjectKind = Extract<AclKind, 'd' | 'f' | 'n' | 'T'> | 'e';
+export type OwnedObjectKind = Extract<AclKind, 'd' | 'f' | 'n' | 'T'> | 'e';
 
 /** The data in the roles descriptor that belongs to a single database. */
 export interface DatabaseParts {

@@ -34,6 +34,7 @@ const CLASSES: Readonly<Record<string, number>> = {
   collation: CLASS.collation,
   'text search configuration': CLASS.configuration,
   'text search dictionary': CLASS.dictionary,
+  routine: CLASS.function,
   function: CLASS.function,
   procedure: CLASS.function,
   aggregate: CLASS.function,

@@ -3,7 +3,7 @@ import type { Acl, AclKind } from '../roles/acl.ts';
 import { aclText } from '../roles/acl.ts';
 import type { Owned } from '../roles/role-privileges.ts';
 import { ownedObject, ownerOf, roleWithOid } from '../roles/role-privileges.ts';
-import type { ObjectKind, RolesDescriptor } from '../roles/roles-descriptor.ts';
+import type { OwnedObjectKind, RolesDescriptor } from '../roles/roles-descriptor.ts';
 import type { SystemRow } from './system-row.ts';
 
 export function aclTexts(roles: RolesDescriptor, acl: Acl): readonly string[] {
@@ -25,7 +25,7 @@ export function ownedColumns(
 export function ownedColumnsOf(
   roles: RolesDescriptor,
   names: { readonly owner: string; readonly acl: string },
-  kind: ObjectKind & AclKind,
+  kind: OwnedObjectKind & AclKind,
   of: string | number,
 ): SystemRow {
   return ownedColumns(roles, names, ownedObject(roles, kind, of));

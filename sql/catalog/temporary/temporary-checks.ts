@@ -1,13 +1,9 @@
 /** Checks that no permanent object depends on a temporary one. The checks run when the catalog is written. */
 import { notSupported } from '../../errors/sql-error.ts';
-import { enumOidOf } from '../../types/enumeration.ts';
-import { typeOid } from '../../types/sql-type.ts';
-import { routinesAmong } from '../called-routines.ts';
 import type { Descriptor } from '../descriptors.ts';
-import { typesEmbeddedIn } from '../embedded-types.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary-ids.ts';
 
-export function checkTemporaryDependencies(descriptor: Descriptor): void {
+export function checkTemporarySchema(descriptor: Descriptor): void {
   if (isTemporary(descriptor)) {
     if (descriptor.schema !== TEMPORARY_SCHEMA)
       rejectTemporarySchemaMove(TEMPORARY_SCHEMA, descriptor.schema);
@@ -19,9 +15,6 @@ export function checkTemporaryDependencies(descriptor: Descriptor): void {
       'Tables, views, sequences and routines can be temporary.',
     );
   }
-  const held = typesEmbeddedIn(descriptor);
-  for (const type of held) rejectTemporaryDependency(descriptor.id, enumOidOf(typeOid(type)));
-  for (const { id } of routinesAmong(held)) rejectTemporaryDependency(descriptor.id, id);
 }
 
 export function rejectTemporaryDependency(id: number, neededId: number): void {

@@ -29,10 +29,6 @@ export interface TemporaryMemory {
 interface Objects {
   readonly descriptors: ReadonlyMap<number, Descriptor>;
   readonly names: ReadonlyMap<string, NameEntry>;
-  /**
-   * The ids of the temporary objects that depend on an object, by that object's id. The object itself may be permanent.
-   */
-  readonly readers: ReadonlyMap<number, readonly number[]>;
 }
 
 export interface TemporaryMark {
@@ -41,7 +37,7 @@ export interface TemporaryMark {
   readonly bytes: number;
 }
 
-const NO_OBJECTS: Objects = { descriptors: new Map(), names: new Map(), readers: new Map() };
+const NO_OBJECTS: Objects = { descriptors: new Map(), names: new Map() };
 const EMPTY: TemporaryMark = { objects: NO_OBJECTS, rows: NO_ROWS, bytes: 0 };
 
 /** The limit of `#restored`. Once it is reached, every key counts as written. */
@@ -113,10 +109,6 @@ export class TemporaryStore {
     return this.all().filter((each) => each.kind === 'table');
   }
 
-  readersOf(id: number): readonly number[] {
-    return this.#objects.readers.get(id) ?? [];
-  }
-
   /** Stores a descriptor, or deletes it if `descriptor` is undefined. */
   write(id: number, descriptor: Descriptor | undefined): void {
     const { descriptors } = this.#objects;
@@ -132,13 +124,6 @@ export class TemporaryStore {
 
   writeName(name: string, entry: NameEntry | undefined): void {
     this.#change({ ...this.#objects, names: withEntry(this.#objects.names, name, entry) });
-  }
-
-  writeUse(id: number, readerId: number, isReading: boolean): void {
-    const others = this.readersOf(id).filter((each) => each !== readerId);
-    const all = isReading ? [...others, readerId] : others;
-    const readers = withEntry(this.#objects.readers, id, all.length === 0 ? undefined : all);
-    this.#change({ ...this.#objects, readers });
   }
 
   #change(objects: Objects): void {

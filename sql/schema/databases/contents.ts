@@ -1,29 +1,42 @@
 /**
  * Copies or drops the entire contents of a database within the statement's transaction. A copy has the same catalog
- * rows and index entries under new ids (see renumbering.ts). The index entries of a dropped database are removed later
+ * rows and index entries under new ids . The index entries of a dropped database are removed later
  * (see garbage-sweeper.ts).
  */
+import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { NewFence } from '../../../src/base/kv/kv-client.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import type { CatalogPart } from '../../catalog/catalog-keys.ts';
-import { DatabaseKeys, FIRST_OBJECT_ID, PARTS } from '../../catalog/catalog-keys.ts';
-import { buildKey, databaseKey, owningDatabaseKey } from '../../catalog/catalog-keys.ts';
-import { decodeDescriptor, decodeName } from '../../catalog/descriptor-codec.ts';
-import { encodeGarbage, encodeName } from '../../catalog/descriptor-codec.ts';
+import {
+  DatabaseKeys,
+  FIRST_OBJECT_ID,
+  PARTS,
+  buildKey,
+  databaseKey,
+  owningDatabaseKey,
+} from '../../catalog/catalog-keys.ts';
+import {
+  decodeDescriptor,
+  decodeName,
+  encodeDescriptor,
+  encodeGarbage,
+  encodeName,
+} from '../../catalog/descriptor-codec.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { SHARED_CLASSES } from '../../catalog/system/oids.ts';
 import { rowsIn, writeOwningDatabase } from '../../catalog/txn-catalog.ts';
+import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
+import type { IdMap } from '../../ddl/object-kind.ts';
+import { kindOfDescriptor } from '../../ddl/object-kind.ts';
 import { notSupported } from '../../errors/sql-error.ts';
+import { enumOidOf, isFixedOid } from '../../types/enumeration.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import type { Renumbering } from './renumbering.ts';
-import { renumbered, renumberedDescriptor } from './renumbering.ts';
-import { isFixedOid } from '../../types/enumeration.ts';
-import type { NewFence } from '../../../src/base/kv/kv-client.ts';
-import type { SqlType } from '../../types/sql-type.ts';
 import { removeReplicaCount, inheritReplicaCount } from '../table-replicas.ts';
 
 /** Number of rows copied between yields. */
@@ -35,14 +48,9 @@ const OBJECT_ID_TYPES = new Set(
   [REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE].map(({ oid }) => oid),
 );
 
-interface Stored {
-  readonly descriptor: Descriptor;
-  readonly value: Uint8Array;
-}
-
 interface Copy {
   readonly editor: SchemaEditor;
-  readonly ids: Renumbering;
+  readonly ids: IdMap;
   readonly from: DatabaseKeys;
   readonly to: DatabaseKeys;
 }
@@ -55,20 +63,27 @@ export function* copyContents(
   editor: SchemaEditor,
   template: number,
   database: number,
-): Steps<Renumbering> {
-  const { txn, lock } = editor.ports;
+): Steps<IdMap> {
+  const { txn, lock, kinds } = editor.ports;
   const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
   const all = yield* storedIn(editor, from);
-  const ids = new Map<number, number>();
-  for (const { id } of all.map(({ descriptor }) => descriptor)) {
-    if (!isFixedOid(id)) ids.set(id, yield* editor.newObjectId());
-  }
+  const newIds = new Map<number, number>();
+  for (const { id } of all) if (!isFixedOid(id)) newIds.set(id, yield* editor.newObjectId());
+  const ids: IdMap = (id) => {
+    const own = enumOidOf(id);
+    return id + (newIds.get(own) ?? own) - own;
+  };
   const copy = { editor, ids, from, to };
   yield* wait(txn.put(databaseKey(database), Buffer.from('made'), undefined));
-  for (const { descriptor, value } of all) {
+  for (const descriptor of all) {
     yield* editor.ports.yieldIfDue();
-    const tableId = renumbered(ids, descriptor.id);
-    yield* wait(txn.put(to.descriptor(tableId), renumberedDescriptor(ids, value), undefined));
+    const tableId = ids(descriptor.id);
+    const remapped =
+      descriptor.kind === 'overloads'
+        ? { ...descriptor, id: tableId, routineIds: descriptor.routineIds.map(ids) }
+        : kindOfDescriptor(kinds, descriptor).remap(descriptor, ids);
+    yield* wait(txn.put(to.descriptor(tableId), encodeDescriptor(remapped), undefined));
+    yield* writeGraphRows(txn, new Map(), graphRowsOf(kinds, to, remapped));
     if (isFixedOid(tableId)) continue;
     yield* wait(txn.bumpFence(unusedFence(tableId, descriptor.version), lock));
     yield* writeOwningDatabase(txn, tableId, database);
@@ -83,7 +98,7 @@ export function* copyContents(
 export function* dropContents(editor: SchemaEditor, database: number): Steps<void> {
   const { txn, lock } = editor.ports;
   const keys = new DatabaseKeys(database);
-  for (const { descriptor } of yield* storedIn(editor, keys)) {
+  for (const descriptor of yield* storedIn(editor, keys)) {
     yield* editor.ports.yieldIfDue();
     if (isFixedOid(descriptor.id)) continue;
     yield* wait(txn.bumpFence(unusedFence(descriptor.id, 0), lock));
@@ -113,14 +128,17 @@ function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescrip
 }
 
 /** Reads all descriptors of a database except the roles descriptor, which all databases share. */
-function* storedIn({ ports }: SchemaEditor, keys: DatabaseKeys): Steps<readonly Stored[]> {
+function* storedIn(
+  { ports }: SchemaEditor,
+  keys: DatabaseKeys,
+): Steps<readonly Exclude<Descriptor, RolesDescriptor>[]> {
   const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
-  const all: Stored[] = [];
+  const all: Descriptor[] = [];
   for (const { value } of rows) {
     yield* ports.yieldIfDue();
-    all.push({ value, descriptor: decodeDescriptor(value) });
+    all.push(decodeDescriptor(value));
   }
-  return all.filter(({ descriptor }) => descriptor.kind !== 'roles');
+  return all.filter((descriptor) => descriptor.kind !== 'roles');
 }
 
 function* copyIndex(
@@ -130,7 +148,7 @@ function* copyIndex(
 ): Steps<void> {
   const { txn, pause } = editor.ports;
   const { id, version } = table;
-  const fence = { tableId: renumbered(ids, id), version };
+  const fence = { tableId: ids(id), version };
   if (index.isBuilding === true) {
     // The copy of an unfinished index is never filled. The build record makes the garbage sweeper drop it as abandoned.
     const build = encodeGarbage({ tableId: fence.tableId, indexId: index.id });
@@ -166,10 +184,10 @@ function rejectObjectIdColumns({ schema, name, columns }: TableDescriptor): void
   );
 }
 
-/** Copies all catalog rows except the descriptors. */
+/** Copies all catalog rows except the descriptors and their edges. The version says whether the edges are complete. */
 function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
   const { txn } = editor.ports;
-  for (const part of ['schemas', 'extensions', 'sequences'] as const) {
+  for (const part of ['schemas', 'extensions', 'sequences', 'version'] as const) {
     for (const { key, value } of yield* rowsIn(txn, from.span(part))) {
       yield* editor.ports.yieldIfDue();
       const copy = part === 'sequences' ? yield* editor.ports.copySequenceState(value) : value;
@@ -179,19 +197,15 @@ function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
   for (const { key, value } of yield* rowsIn(txn, from.span('names'))) {
     yield* editor.ports.yieldIfDue();
     const { kind, id } = decodeName(value);
-    const entry = encodeName({ kind, id: renumbered(ids, id) });
+    const entry = encodeName({ kind, id: ids(id) });
     yield* wait(txn.put(to.key('names', from.restOf(key)), entry, undefined));
   }
-  for (const { key } of yield* rowsIn(txn, from.span('uses'))) {
-    yield* editor.ports.yieldIfDue();
-    const [used = 0, reader = 0] = from.idsOf(key).map((id) => renumbered(ids, id));
-    yield* wait(txn.put(to.use(used, reader), Buffer.from(String(reader), 'latin1'), undefined));
-  }
+
   for (const { key, value } of yield* rowsIn(txn, from.span('comments'))) {
     yield* editor.ports.yieldIfDue();
     const [catalog = 0, before = 0] = from.idsOf(key);
     if (SHARED_CLASSES.has(catalog)) continue;
-    const object = renumbered(ids, before);
+    const object = ids(before);
     const text = Buffer.from(value).toString('utf8').replace(` ${before} `, ` ${object} `);
     yield* wait(txn.put(to.comment(catalog, object), Buffer.from(text, 'utf8'), undefined));
   }

@@ -20,6 +20,7 @@ import type {
   RolesDescriptor,
 } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
+import type { IdMap } from '../../ddl/object-kind.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
@@ -29,14 +30,12 @@ import type {
   DatabaseStatement,
   DropDatabase,
 } from '../../parser/ast/ast-databases.ts';
-import { withObjectOwner, withoutObject } from '../roles/owners.ts';
+import { withObjectOwner } from '../roles/owners.ts';
 import { newOwner } from '../roles/role-names.ts';
 import { changedSettings } from '../roles/role-settings.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { copyContents, dropContents } from './contents.ts';
 import { DatabaseOptions } from './options.ts';
-import type { Renumbering } from './renumbering.ts';
-import { renumbered } from './renumbering.ts';
 
 /** Databases are limited because they are all stored in the roles descriptor. */
 const DATABASES_MAX = 1000;
@@ -115,9 +114,9 @@ function checkCreateDatabase(
 }
 
 /** Copies the template's object ownership and privileges with renumbered ids. Its settings are not copied. */
-function copiedParts({ objects, defaults }: DatabaseParts, ids: Renumbering): DatabaseParts {
+function copiedParts({ objects, defaults }: DatabaseParts, ids: IdMap): DatabaseParts {
   const copied = objects.map((each) => {
-    return typeof each.of === 'number' ? { ...each, of: renumbered(ids, each.of) } : each;
+    return typeof each.of === 'number' ? { ...each, of: ids(each.of) } : each;
   });
   return { objects: copied, defaults, settings: [] };
 }
@@ -139,7 +138,8 @@ function* dropDatabase(
   checkTemplateUnchanged(database, now);
   yield* catalog.writeComment({ catalog: CLASS.database, object: oid, text: undefined });
   const databases = databasesOf(roles).filter((each) => each.oid !== oid);
-  yield* editor.writeRoles(withoutObject({ ...roles, databases }, 'd', oid));
+  const objects = roles.objects.filter(({ kind, of }) => kind !== 'd' || of !== oid);
+  yield* editor.writeRoles({ ...roles, databases, objects });
 }
 
 /**

@@ -36,7 +36,7 @@ import { withObject } from './owners.ts';
 import type { Owned, RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { aclOf, ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { granteeOid, requireRole } from './role-names.ts';
-import type { ObjectKind, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import type { OwnedObjectKind, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { findRoutine, routinesIn } from '../routines/named-routines.ts';
 import { replaceRoutine } from '../routines/stored-routines.ts';
 
@@ -246,17 +246,7 @@ function* grantOnRelation(
     const next = aclAfterChange(editor, at, change, all);
     return { ...column, acl: next.length === 0 ? undefined : next };
   });
-  yield* writeRelation(editor, relation, { ...after, columns } as typeof relation);
-}
-
-function* writeRelation(
-  editor: SchemaEditor,
-  before: TableDescriptor | ViewDescriptor,
-  after: TableDescriptor | ViewDescriptor,
-): Steps<void> {
-  const version = before.version + 1;
-  if (after.kind === 'table') yield* editor.writeTable({ ...after, version });
-  else yield* editor.writeView({ ...after, version }, after);
+  yield* writeNextVersion(editor, { ...after, columns } as typeof relation);
 }
 
 function requireColumn(relation: RelationDescriptor, { name }: Identifier): void {
@@ -310,14 +300,14 @@ function* grantOnTypes(
   for (const type of own) {
     const target = { kind: 'T', shown: `"${type.name}"`, owned: type } as const;
     const acl = aclAfterChange(editor, target, change, lettersOf('T', change.privileges));
-    yield* editor.writeType({ ...type, acl, version: type.version + 1 });
+    yield* editor.write({ ...type, acl, version: type.version + 1 });
   }
   yield* grantOnObjects(editor, 'T', builtIn, change);
 }
 
 function* grantOnObjects(
   editor: SchemaEditor,
-  kind: Exclude<ObjectKind, 'e'>,
+  kind: Exclude<OwnedObjectKind, 'e'>,
   objects: readonly (readonly [of: string | number, name: string])[],
   change: Change,
 ): Steps<void> {
@@ -420,4 +410,11 @@ function warnOfSkippedPrivileges(
   const done = isGrant ? 'were granted' : 'could be revoked';
   const code = isGrant ? SQLSTATE.PRIVILEGE_NOT_GRANTED : SQLSTATE.PRIVILEGE_NOT_REVOKED;
   editor.ports.warn(code, `${howMany} privileges ${done} for ${shown}`);
+}
+
+function writeNextVersion(
+  editor: SchemaEditor,
+  relation: TableDescriptor | ViewDescriptor,
+): Steps<void> {
+  return editor.write({ ...relation, version: relation.version + 1 });
 }

@@ -1,23 +1,26 @@
 /** REASSIGN OWNED and DROP OWNED, which remove a role's dependencies so that it can be dropped. */
 import type { Steps } from '../../../src/base/steps.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
-import { dropObjects, dropTogether } from '../drop-objects.ts';
-import { withoutRoleInPolicies } from '../policies.ts';
-import type { SchemaEditor } from '../schema-change.ts';
+import { addressAt, addressOf } from '../../catalog/dependencies.ts';
+import type { Ownable } from '../../catalog/descriptors.ts';
+import { asRelation, isOwnable } from '../../catalog/descriptors.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { mentions, withoutRole } from '../../catalog/roles/acl.ts';
-import { setOwner, withObject, withObjectOwner } from './owners.ts';
+import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import { denied } from '../../catalog/roles/denials.ts';
 import type { Owned, RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
-import { requireRole } from './role-names.ts';
-import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import type { OwnedObject, Role } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
-import { asRelation, isOwnable } from '../../catalog/descriptors.ts';
-import type { Ownable } from '../../catalog/descriptors.ts';
-import { denied } from '../../catalog/roles/denials.ts';
+import { changeObject, setOwner } from '../../ddl/alter-object.ts';
+import { dropAll } from '../../ddl/drop.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { schemaAddress } from '../../objects/schema/kind.ts';
+import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
+import { withoutRoleInPolicies } from '../policies.ts';
+import type { SchemaEditor } from '../schema-change.ts';
+import { withObject, withObjectOwner } from './owners.ts';
+import { requireRole } from './role-names.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -83,12 +86,16 @@ function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
 
 function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {
   const isOwned = (object: Owned): boolean => owners.some(({ oid }) => oid === ownerOf(object));
-  yield* dropTogether(editor, (yield* descriptorsOf(editor)).filter(isOwned), cascade);
-  const names = (yield* editor.rolesInTxn()).objects
-    .filter((object) => object.kind === 'n' && isOwned(object))
-    .map(({ of }) => ({ catalog: undefined, schema: undefined, name: String(of), position: 0 }));
-  const drop = { kind: 'drop', ifExists: true, concurrently: false, cascade, position: 0 } as const;
-  yield* dropObjects(editor, { ...drop, objectType: 'schema', names });
+  const owned = (yield* descriptorsOf(editor)).filter(isOwned).map(addressOf);
+  for (const { kind, of } of (yield* editor.rolesInTxn()).objects.filter(isOwned)) {
+    if (kind === 'n') owned.push(yield* schemaAddress(editor, String(of)));
+    if (kind === 'e') owned.push(addressAt('extension', Number(of)));
+  }
+  yield* dropAll(
+    editor,
+    owned.sort((a, b) => b.id - a.id),
+    { cascade },
+  );
   for (const { oid } of owners) yield* revokeAll(editor, oid);
 }
 
@@ -116,19 +123,13 @@ function* revokeAll(editor: SchemaEditor, role: number): Steps<void> {
     const columns = 'columns' in object ? object.columns : [];
     const isNamed = mentions(object.acl, role) || columns.some(({ acl }) => mentions(acl, role));
     if (!isNamed || !mayRevoke(editor, privileges, object, object.name)) continue;
-    const version = object.version + 1;
-    const acl = left(object.acl);
+
     const without = <T extends { readonly acl?: Acl | undefined }>(column: T): T => {
       const rest = left(column.acl);
       return { ...column, acl: rest?.length === 0 ? undefined : rest };
     };
-    if (object.kind === 'table') {
-      yield* editor.writeTable({ ...object, acl, columns: object.columns.map(without), version });
-    } else if (object.kind === 'view') {
-      const after = { ...object, acl, columns: object.columns.map(without), version };
-      yield* editor.writeView(after, object);
-    } else if (object.kind === 'sequence') yield* editor.changeSequence(object, { acl });
-    else yield* editor.writeType({ ...object, acl, version });
+    const ofColumns = 'columns' in object && { columns: columns.map(without) };
+    yield* changeObject(editor, object, { acl: left(object.acl), ...ofColumns });
   }
   let roles = yield* editor.rolesInTxn();
   const nameOf = ({ kind, of }: OwnedObject): string =>

@@ -3,31 +3,21 @@
  * An object of the bootstrap superuser with the built-in ACL stores neither owner nor ACL.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { TableBuilder } from '../../catalog/table-builder.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
 import { newOwner } from './role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
-import {
-  columnsWithOwner,
-  withOwner,
-  ownedObject,
-  ownerOf,
-} from '../../catalog/roles/role-privileges.ts';
+import { withOwner, ownedObject } from '../../catalog/roles/role-privileges.ts';
 import type {
   DefaultPrivileges,
-  ObjectKind,
+  OwnedObjectKind,
   OwnedObject,
   RolesDescriptor,
 } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
-import type { Ownable } from '../../catalog/descriptors.ts';
 
 export const DEFAULT_KINDS: Readonly<Record<DefaultPrivileges['kind'], AclKind>> = {
   r: 'r',
@@ -93,37 +83,6 @@ export function owned(owner: number, acl: Acl | undefined): Owned {
   };
 }
 
-export function* changeOwner(editor: SchemaEditor, object: Ownable, spec: RoleSpec): Steps<void> {
-  const owner = yield* ownerAfter(editor, object, spec);
-  if (owner !== undefined) yield* setOwner(editor, object, owner);
-}
-
-/**
- * Checks the privileges for an ownership change and returns the new owner's OID. Returns undefined if the role already
- * owns the object.
- */
-export function* ownerAfter(
-  editor: SchemaEditor,
-  object: Ownable,
-  spec: RoleSpec,
-): Steps<number | undefined> {
-  const role = yield* newOwner(editor, spec);
-  if (role.oid === ownerOf(object)) return undefined;
-  if (object.kind === 'sequence' && object.ownedBy !== undefined) {
-    const table = yield* editor.ports.catalog.descriptorInTxn(object.ownedBy.tableId);
-    throw new SqlError(
-      SQLSTATE.FEATURE_NOT_SUPPORTED,
-      `cannot change owner of sequence "${object.name}"`,
-      { detail: `Sequence "${object.name}" is linked to table "${table?.name}".` },
-    );
-  }
-  yield* editor.requireOwner(object);
-  if (!(yield* editor.userPrivileges()).isSuperuser) {
-    yield* editor.requireCreatePrivilege(object.schema, role.oid);
-  }
-  return role.oid;
-}
-
 export function* alterSchemaOwner(editor: SchemaEditor, name: string, spec: RoleSpec): Steps<void> {
   yield* editor.requireSchema(name);
   yield* editor.requireSchemaOwner(name);
@@ -132,51 +91,10 @@ export function* alterSchemaOwner(editor: SchemaEditor, name: string, spec: Role
   yield* editor.writeRoles(withObjectOwner(yield* editor.rolesInTxn(), 'n', name, role.oid));
 }
 
-export function* setOwner(editor: SchemaEditor, object: Ownable, owner: number): Steps<void> {
-  const { owner: to, acl } = withOwner(object, owner);
-  const after = { owner: to, acl };
-  switch (object.kind) {
-    case 'table': {
-      const builder = TableBuilder.change(object);
-      yield* setTableOwner(editor, object, builder, owner);
-      yield* editor.writeTable(builder.finish());
-      return;
-    }
-    case 'sequence':
-      yield* editor.changeSequence(object, after);
-      return;
-    case 'view': {
-      const columns = columnsWithOwner(object.columns, ownerOf(object), owner);
-      const version = object.version + 1;
-      yield* editor.writeView({ ...object, ...after, columns, version }, object);
-      return;
-    }
-    case 'type':
-    case 'collation':
-    case 'text search configuration':
-    case 'text search dictionary':
-    case 'routine':
-      yield* editor.writeType({ ...object, ...after, version: object.version + 1 });
-  }
-}
-
-/** Changes the owner of a table and of the sequences that its columns own. */
-export function* setTableOwner(
-  editor: SchemaEditor,
-  before: TableDescriptor,
-  builder: TableBuilder,
-  owner: number,
-): Steps<void> {
-  builder.setOwner(owner);
-  for (const sequence of yield* editor.sequencesOf(before.columns)) {
-    yield* setOwner(editor, sequence, owner);
-  }
-}
-
 /** Changes the owner of an object that has no descriptor of its own, such as a schema or database. */
 export function withObjectOwner(
   roles: RolesDescriptor,
-  kind: ObjectKind,
+  kind: OwnedObjectKind,
   of: string | number,
   owner: number,
 ): RolesDescriptor {
@@ -192,16 +110,16 @@ export function withObject(roles: RolesDescriptor, object: OwnedObject): RolesDe
 }
 
 /** Removes the ownership and privilege entries of a dropped object. */
-export function withoutObject(
-  roles: RolesDescriptor,
-  kind: ObjectKind,
+export function* forgetPrivileges(
+  editor: SchemaEditor,
+  kind: OwnedObjectKind,
   of: string | number,
-): RolesDescriptor {
-  return {
-    ...roles,
-    objects: roles.objects.filter((each) => each.kind !== kind || each.of !== of),
-    defaults: roles.defaults.filter((each) => kind !== 'n' || each.schema !== of),
-  };
+): Steps<void> {
+  const roles = yield* editor.rolesInTxn();
+  const objects = roles.objects.filter((each) => each.kind !== kind || each.of !== of);
+  const defaults = roles.defaults.filter((each) => kind !== 'n' || each.schema !== of);
+  if (objects.length < roles.objects.length || defaults.length < roles.defaults.length)
+    yield* editor.writeRoles({ ...roles, objects, defaults });
 }
 
 /** Updates a schema's ownership, privileges and default privileges for its new name. */

@@ -1,5 +1,12 @@
 /** CREATE, ALTER and DROP ROLE, and granting and revoking role membership. */
 import type { Steps } from '../../../src/base/steps.ts';
+import { addressAt } from '../../catalog/dependencies.ts';
+import { requireDatabase, rolesIn } from '../../catalog/roles/databases.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { privilegesOfRole, roleNamed } from '../../catalog/roles/role-privileges.ts';
+import type { Membership, Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, DATABASE_OWNER, PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
+import { dropAll } from '../../ddl/drop.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type {
@@ -10,17 +17,11 @@ import type {
   RoleOption,
   RoleSpec,
 } from '../../parser/ast/ast-roles.ts';
-import { requireDatabase, rolesIn, withoutSettingsOf } from '../../catalog/roles/databases.ts';
 import type { SchemaEditor } from '../schema-change.ts';
-import { CLASS } from '../../catalog/system/oids.ts';
 import { passwordToStore } from './passwords.ts';
 import { requireRole, newRoleName, noRole } from './role-names.ts';
-import { usesElsewhere, usesOfRole } from './role-uses.ts';
-import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
-import { privilegesOfRole, roleNamed } from '../../catalog/roles/role-privileges.ts';
-import type { Membership, Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { BOOTSTRAP, DATABASE_OWNER, PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
 import { changedSettings } from './role-settings.ts';
+import { usesElsewhere, usesOfRole } from './role-uses.ts';
 
 const DEFAULT_ATTRIBUTES = {
   isSuperuser: false,
@@ -316,18 +317,16 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
         `cannot drop role ${name} because it is required by the database system`,
       );
     }
-    yield* rejectIfRoleInUse(editor, roles, role);
-    yield* ports.catalog.writeComment({ catalog: CLASS.role, object: oid, text: undefined });
-    roles = {
-      ...withoutSettingsOf(roles, oid),
-      roles: roles.roles.filter((each) => each !== role),
-      members: roles.members.filter((each) => each.role !== oid && each.member !== oid),
-    };
+    yield* dropAll(editor, [addressAt('role', oid)], { cascade: false });
+    roles = yield* editor.rolesInTxn();
   }
-  yield* editor.writeRoles(roles);
 }
 
-function* rejectIfRoleInUse(editor: SchemaEditor, roles: RolesDescriptor, role: Role): Steps<void> {
+export function* rejectIfRoleInUse(
+  editor: SchemaEditor,
+  roles: RolesDescriptor,
+  role: Role,
+): Steps<void> {
   const uses = yield* usesOfRole(editor, roles, role.oid);
   const elsewhere = yield* usesElsewhere(editor, roles, role.oid);
   if (uses.length === 0 && elsewhere.length === 0) return;

@@ -11,6 +11,7 @@ import { tryCoerce } from '../../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
 import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
+import type { CatalogNames } from '../../catalog/catalog-names.ts';
 import { parseKeyName } from '../../catalog/namespaces.ts';
 import type { ResolvedBody, RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
 import {
@@ -27,6 +28,7 @@ import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateRoutine, ParameterDefinition } from '../../parser/ast/ast-routine.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
 import { printExpression } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import {
@@ -87,7 +89,7 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   }
   yield* editor.requireOwner(before, { kind: word, name });
   checkReplacement(editor, before, routine);
-  const resolved = yield* resolve(editor, routine);
+  const resolved = yield* resolveStandardBody(editor, routine);
   yield* editor.ports.checkBody(yield* replaceRoutine(editor, before, { ...routine, resolved }));
 }
 
@@ -98,12 +100,14 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
 function* addResolved(editor: SchemaEditor, routine: RoutineDescriptor): Steps<RoutineDescriptor> {
   let resolved: ResolvedBody | undefined;
   try {
-    resolved = yield* resolve(editor, routine);
+    resolved = yield* resolveStandardBody(editor, routine);
   } catch (error) {
     const isMissing = error instanceof SqlError && error.sqlState === SQLSTATE.UNDEFINED_FUNCTION;
     if (!isMissing) throw error;
     yield* addRoutine(editor, routine);
-    return yield* replaceRoutine(editor, routine, { resolved: yield* resolve(editor, routine) });
+    return yield* replaceRoutine(editor, routine, {
+      resolved: yield* resolveStandardBody(editor, routine),
+    });
   }
   const made = { ...routine, resolved };
   yield* addRoutine(editor, made);
@@ -114,7 +118,7 @@ function* addResolved(editor: SchemaEditor, routine: RoutineDescriptor): Steps<R
  * Resolves the names in a SQL-standard body. Returns undefined for a string body, and for a polymorphic routine, whose
  * names depend on the argument types.
  */
-function* resolve(
+export function* resolveStandardBody(
   editor: SchemaEditor,
   routine: RoutineDescriptor,
 ): Steps<ResolvedBody | undefined> {
@@ -195,20 +199,22 @@ function parameterOf(ctx: BindContext, written: ParameterDefinition): RoutinePar
     throw invalidDefinition('VARIADIC parameter must be an array');
   if (expr === undefined) return { name, mode, type };
   if (!isInput(written)) throw invalidDefinition('only input parameters can have default values');
+  return { name, mode, type, ...resolveDefault(ctx.catalog, expr, type) };
+}
+
+export function resolveDefault(
+  names: CatalogNames,
+  expr: Expr,
+  type: SqlType,
+): Pick<RoutineParameter, 'defaultSql' | 'defaultUses'> {
   const notes = new QueryNotes();
-  const own = contextIn('', ctx.catalog, notes);
+  const own = contextIn('', names, notes);
   const value = new ExpressionBinder(own, new Scope().in('DEFAULT expressions')).placed(expr);
   if (!isPolymorphic(type) && tryCoerce(own, value, type, 'assignment') === undefined) {
     const [wanted, given] = [type, value.scalar.type].map(displayName);
     throw datatypeMismatch(`argument of DEFAULT must be type ${wanted}, not type ${given}`);
   }
-  return {
-    name,
-    mode,
-    type,
-    defaultSql: printExpression(notes.qualify(expr)),
-    defaultUses: notes.uses(),
-  };
+  return { defaultSql: printExpression(notes.qualify(expr)), defaultUses: notes.uses() };
 }
 
 function checkOrder(parameters: readonly RoutineParameter[], word: CreateRoutine['word']): void {

@@ -4,13 +4,10 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { isSignature, routinesAmong, signatureType } from '../../catalog/called-routines.ts';
-import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import {
-  typesEmbeddedIn,
-  typesOfIndex,
-  typesOfPartitionKey,
-} from '../../catalog/embedded-types.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { typesOfIndex, typesOfPartitionKey } from '../../catalog/embedded-types.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
@@ -23,12 +20,6 @@ function isAmong(types: readonly SqlType[], { id }: RoutineDescriptor): boolean 
   return routinesAmong(types).some((each) => each.id === id);
 }
 
-/** Returns the descriptors that embed the routine, in creation order. */
-export function* callersOf(editor: SchemaEditor, routine: RoutineDescriptor): Steps<Descriptor[]> {
-  const all = yield* editor.ports.catalog.all();
-  return all.filter((holder) => isAmong(typesEmbeddedIn(holder), routine));
-}
-
 export function* propagateToCallers(
   editor: SchemaEditor,
   before: RoutineDescriptor,
@@ -38,16 +29,15 @@ export function* propagateToCallers(
     return JSON.stringify(signatureType({ ...each, version: 0, owner: 0 }));
   });
   if (old === now) return;
-  for (const { id } of yield* callersOf(editor, before)) {
+  for (const { id } of yield* descriptorsEmbedding(editor, before)) {
     // Read the descriptor again, because updating a domain has already changed the descriptors that embed that domain.
     const holder = yield* editor.ports.catalog.descriptorInTxn(id);
     if (holder === undefined) continue;
     const changed = { ...withCurrentRoutine(holder, after), version: holder.version + 1 };
-    if (changed.kind === 'view' && holder.kind === 'view') yield* editor.writeView(changed, holder);
-    if (changed.kind === 'type') yield* editor.writeType(changed);
+    if (changed.kind === 'view' || changed.kind === 'type') yield* editor.write(changed);
     if (changed.kind !== 'table') continue;
     checkStillBinds(editor, changed, after);
-    yield* editor.writeTable(changed);
+    yield* editor.write(changed);
     if (before.body === after.body && before.isStrict === after.isStrict) continue;
     if (isAmong(typesOfPartitionKey(changed), after)) {
       const user = `the partition key of table ${editor.displayName(changed)}`;

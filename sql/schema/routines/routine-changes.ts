@@ -1,27 +1,19 @@
 /** ALTER and DROP of functions and procedures. */
 import type { Steps } from '../../../src/base/steps.ts';
+import { addressOf } from '../../catalog/dependencies.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { routineSignature } from '../../catalog/routines.ts';
+import { alterObject } from '../../ddl/alter-object.ts';
+import { dropAll } from '../../ddl/drop.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { FunctionName } from '../../parser/ast/ast-roles.ts';
 import type { AlterRoutine, DropRoutine, RoutineWord } from '../../parser/ast/ast-routine.ts';
-import type { Dependent } from '../dependents.ts';
-import { dropDependents } from '../dependents.ts';
 import { findFunction } from '../function-lookup.ts';
-import { changeOwner } from '../roles/owners.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { writtenName } from '../schema-names.ts';
-import { readersAsDependents } from '../view-changes.ts';
 import { findRoutine } from './named-routines.ts';
 import { withOptions } from './routine-options.ts';
-import {
-  removeRoutine,
-  replaceRoutine,
-  describeRoutine,
-  findSameSignature,
-} from './stored-routines.ts';
-import { usersAsDependents } from '../type-dependents.ts';
+import { replaceRoutine } from './stored-routines.ts';
 
 export function* requireRoutine(
   editor: SchemaEditor,
@@ -53,36 +45,9 @@ export function* alterRoutine(editor: SchemaEditor, statement: AlterRoutine): St
   const { word, target, move, options } = statement;
   const before = yield* requireRoutine(editor, word, target);
   yield* editor.requireOwner(before, { kind: before.word, name: before.name });
-  switch (move?.kind) {
-    case 'owner to':
-      return yield* changeOwner(editor, before, move.name);
-    case 'rename':
-      yield* editor.requireCreatePrivilege(before.schema);
-      return yield* moveRoutine(editor, before, { name: move.name.name });
-    case 'set schema': {
-      const schema = yield* editor.schemaToMoveTo(move.name.name);
-      if (schema !== before.schema) yield* moveRoutine(editor, before, { schema });
-      return;
-    }
-    case undefined: {
-      const { isSuperuser } = yield* editor.userPrivileges();
-      yield* replaceRoutine(editor, before, withOptions(editor, before, options, isSuperuser));
-    }
-  }
-}
-
-export function* moveRoutine(
-  editor: SchemaEditor,
-  before: RoutineDescriptor,
-  to: { readonly schema: string } | { readonly name: string },
-): Steps<void> {
-  const after = { ...before, ...to };
-  if ((yield* findSameSignature(editor, after)) !== undefined) {
-    const signature = routineSignature(after).replaceAll(',', ', ');
-    const message = `function ${signature} already exists in schema "${after.schema}"`;
-    throw new SqlError(SQLSTATE.DUPLICATE_FUNCTION, message);
-  }
-  yield* replaceRoutine(editor, before, to);
+  if (move !== undefined) return yield* alterObject(editor, before, move);
+  const { isSuperuser } = yield* editor.userPrivileges();
+  yield* replaceRoutine(editor, before, withOptions(editor, before, options, isSuperuser));
 }
 
 export function* dropRoutines(editor: SchemaEditor, statement: DropRoutine): Steps<void> {
@@ -98,35 +63,7 @@ export function* dropRoutines(editor: SchemaEditor, statement: DropRoutine): Ste
     yield* editor.requireDropPrivilege(found, { kind: found.word, name: found.name });
     routines.push(found);
   }
-  yield* dropAll(editor, routines, statement.cascade);
-}
-
-function* dropAll(
-  editor: SchemaEditor,
-  routines: readonly RoutineDescriptor[],
-  cascade: boolean,
-): Steps<void> {
-  const gone = new Set(routines.map(({ id }) => id));
-  for (const routine of routines) {
-    const dependents = yield* dependentsOfRoutine(editor, routine, gone);
-    const target = routines.length === 1 ? describeRoutine(editor, routine) : undefined;
-    yield* dropDependents(editor, target, dependents, cascade);
-    yield* removeRoutine(editor, routine);
-  }
-}
-
-export function* dependentsOfRoutine(
-  editor: SchemaEditor,
-  routine: RoutineDescriptor,
-  gone: ReadonlySet<number>,
-): Steps<Dependent[]> {
-  const readers = yield* readersAsDependents(
-    editor,
-    routine,
-    describeRoutine(editor, routine),
-    gone,
-  );
-  return [...readers, ...(yield* usersAsDependents(editor, routine, gone))];
+  yield* dropAll(editor, routines.map(addressOf), statement);
 }
 
 const MISSING: ReadonlySet<string> = new Set([

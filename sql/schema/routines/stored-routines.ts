@@ -1,20 +1,12 @@
-/**
- * Stores routines in the catalog. Each routine has a descriptor, an entry in the overload list of its name, and a
- * dependency record for each object that it uses.
- */
+/** Stores routines in the catalog. Each routine has a descriptor, and an entry in the overload list of its name. */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
 import { systemOverloads } from '../../binder/calls/system-overloads.ts';
-import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
-import { calleeIds } from '../../catalog/derived-routines.ts';
-import type { ViewUse } from '../../catalog/descriptors.ts';
 import { keyName } from '../../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { inputTypes, routineSignature, usesOfRoutine } from '../../catalog/routines.ts';
-import { enumOidOf } from '../../types/enumeration.ts';
+import { inputTypes } from '../../catalog/routines.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { displayName, typeOid } from '../../types/sql-type.ts';
+import { typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { updateTriggerRoutineVersion } from '../triggers/stored-triggers.ts';
 import { findOverloads, routinesInSchema } from './overloads.ts';
@@ -36,16 +28,16 @@ export function* findSameSignature(
 /** Returns the routine's description for messages, such as `function f(integer)`. */
 export function describeRoutine(editor: SchemaEditor, routine: RoutineDescriptor): string {
   const { word } = routine;
-  if (word === 'cast') return `cast from ${inputTypes(routine).map(displayName).join(' to ')}`;
-  const signature = routineSignature(routine, editor.displayName(routine));
-  if (word !== 'operator') return `function ${signature}`;
-  return `operator ${routine.parameters.length === 1 ? signature.replace('(', '(NONE,') : signature}`;
+  const types = inputTypes(routine).map((type) => editor.typeDisplayName(type));
+  if (word === 'cast') return `cast from ${types.join(' to ')}`;
+  const name = editor.displayName(routine);
+  if (word !== 'operator') return `function ${name}(${types.join(',')})`;
+  return `operator ${name}(${types.length === 1 ? 'NONE,' : ''}${types.join(',')})`;
 }
 
 export function* addRoutine(editor: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
-  yield* editor.writeType(routine);
+  yield* editor.write(routine);
   yield* changeOverloads(editor, routine, (ids) => [...ids, routine.id]);
-  for (const id of usedIds(routine)) yield* editor.ports.catalog.writeUse(id, routine.id);
 }
 
 /**
@@ -58,12 +50,10 @@ export function* replaceRoutine(
 ): Steps<RoutineDescriptor> {
   const { id } = before;
   const after = { ...before, ...changes, id, version: before.version + 1 };
-  yield* editor.writeType(after);
+  yield* editor.write(after);
   yield* updateTriggerRoutineVersion(editor, after);
   yield* propagateToCallers(editor, before, after);
-  const [had, has] = [usedIds(before), usedIds(after)];
-  for (const used of had) if (!has.includes(used)) yield* editor.ports.catalog.removeUse(used, id);
-  for (const used of has) if (!had.includes(used)) yield* editor.ports.catalog.writeUse(used, id);
+
   if (after.schema !== before.schema || after.name !== before.name) {
     yield* changeOverloads(editor, before, (ids) => ids.filter((other) => other !== id));
     yield* changeOverloads(editor, after, (ids) => [...ids, id]);
@@ -72,17 +62,8 @@ export function* replaceRoutine(
 }
 
 export function* removeRoutine(editor: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
-  const { catalog } = editor.ports;
-  // The routine may already have been dropped together with another object.
-  if ((yield* catalog.descriptorInTxn(routine.id)) === undefined) return;
-  yield* remove(editor, routine.id);
+  yield* editor.remove(routine);
   yield* changeOverloads(editor, routine, (ids) => ids.filter((id) => id !== routine.id));
-  for (const id of usedIds(routine)) yield* catalog.removeUse(id, routine.id);
-}
-
-function* remove({ ports: { catalog, txn, lock } }: SchemaEditor, id: number): Steps<void> {
-  yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
-  yield* catalog.remove(id);
 }
 
 function* changeOverloads(
@@ -94,14 +75,10 @@ function* changeOverloads(
   const routineIds = change(before?.routineIds ?? []);
   const id = before?.id ?? (yield* editor.newObjectId(schema));
   const key = keyName('routine', name);
-  if (routineIds.length === 0) {
-    yield* remove(editor, id);
-    yield* editor.ports.catalog.removeName(schema, key);
-    return;
-  }
+  if (routineIds.length === 0) return yield* editor.remove(must(before));
   if (before === undefined) yield* editor.takeName(schema, key, { kind: 'overloads', id });
   const version = (before?.version ?? 0) + 1;
-  yield* editor.writeType({ kind: 'overloads', id, schema, name, version, routineIds });
+  yield* editor.write({ kind: 'overloads', id, schema, name, version, routineIds });
   if (systemOverloads(name).length > 0) yield* noteOverloaded(editor, name);
 }
 
@@ -110,39 +87,4 @@ function* noteOverloaded(editor: SchemaEditor, name: string): Steps<void> {
   const { overloadedNames = [] } = roles;
   if (!overloadedNames.includes(name))
     yield* editor.writeRoles({ ...roles, overloadedNames: [...overloadedNames, name] });
-}
-
-/**
- * Returns the routines that depend on an object through their signature, body or defaults. With `columnId`, returns
- * only those that depend on that column.
- */
-export function* routinesUsing(
-  { ports: { catalog } }: SchemaEditor,
-  id: number,
-  columnId?: number,
-): Steps<RoutineDescriptor[]> {
-  const isMeant = ({ relationId, columns }: ViewUse): boolean =>
-    relationId === id && columns.some((column) => column.id === columnId && column.isNeeded);
-  const routines: RoutineDescriptor[] = [];
-  for (const reader of yield* catalog.readersOf(id)) {
-    const found = yield* catalog.descriptorInTxn(reader);
-    // Skip stale dependency records, which a node of an older version leaves behind when it replaces a body.
-    if (found?.kind !== 'routine' || !usedIds(found).includes(id)) continue;
-    if (columnId === undefined || usesOfRoutine(found).some(isMeant)) routines.push(found);
-  }
-  return routines;
-}
-
-/** Returns the descriptor ids of the user-defined types and relations whose values the routine accepts or returns. */
-export function typeIdsOf({ parameters, result, aggregate }: RoutineDescriptor): readonly number[] {
-  const ids = [result, aggregate?.stateType ?? result, ...parameters.map(({ type }) => type)].map(
-    (type) => enumOidOf(typeOid(type)),
-  );
-  return [...new Set(ids)].filter((id) => id >= FIRST_OBJECT_ID);
-}
-
-function usedIds(routine: RoutineDescriptor): readonly number[] {
-  const named = usesOfRoutine(routine).map(({ relationId }) => relationId);
-  const ids = new Set([...typeIdsOf(routine), ...calleeIds(routine), ...named]);
-  return [...ids].filter((id) => id !== routine.id);
 }

@@ -1,26 +1,33 @@
 /** CREATE, ALTER and DROP TRIGGER, ENABLE and DISABLE TRIGGER, and COMMENT ON TRIGGER. */
 import type { Steps } from '../../../src/base/steps.ts';
+import type { Address } from '../../catalog/dependencies.ts';
+import { addressAt } from '../../catalog/dependencies.ts';
+import { isPartitioned } from '../../catalog/inheritance-tree.ts';
 import { denied, permissionDenied } from '../../catalog/roles/denials.ts';
 import type { TriggerDescriptor } from '../../catalog/routines.ts';
 import { isTriggerFunction } from '../../catalog/routines.ts';
 import { systemRelationInPath } from '../../catalog/system/system-table.ts';
 import type { TableBuilder } from '../../catalog/table-builder.ts';
 import { tableOfView } from '../../catalog/triggered-views.ts';
+import { dropAll } from '../../ddl/drop.ts';
 import { SqlError, notSupported, undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
-import type { CreateTrigger, DropTrigger, RenameTrigger } from '../../parser/ast/ast-routine.ts';
-import type { SwitchTriggers } from '../../parser/ast/ast-routine.ts';
+import type {
+  CreateTrigger,
+  DropTrigger,
+  RenameTrigger,
+  SwitchTriggers,
+} from '../../parser/ast/ast-routine.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
-import { descendantsOf, tableWithId } from '../inheritance-links.ts';
+import { descendantsOf } from '../inheritance-links.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { findRoutine } from '../routines/named-routines.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { writtenName } from '../schema-names.ts';
 import type { Triggered } from './stored-triggers.ts';
-import { otherTriggers, describeTrigger, writeTriggers } from './stored-triggers.ts';
+import { otherTriggers, writeTriggers } from './stored-triggers.ts';
 import { checkTrigger } from './trigger-rules.ts';
-import { isPartitioned } from '../../catalog/inheritance-tree.ts';
 
 export function* createTrigger(editor: SchemaEditor, statement: CreateTrigger): Steps<void> {
   const { name, timing, events, isForEachRow, args, transitions } = statement;
@@ -173,31 +180,7 @@ export function* dropTrigger(editor: SchemaEditor, statement: DropTrigger): Step
     editor.ports.notice('00000', `${what} does not exist, skipping`);
     return;
   }
-  const trigger = requireTrigger(relation, name);
-  yield* editor.requireOwner(relation, { kind: 'relation', name: relation.name });
-  const whole = yield* parentTriggerOf(editor, relation, trigger);
-  if (whole !== undefined) {
-    throw new SqlError(
-      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
-      `cannot drop ${describeTrigger(editor, relation, trigger)} because ${whole} requires it`,
-      { hint: `You can drop ${whole} instead.` },
-    );
-  }
-  yield* writeTriggers(editor, relation, otherTriggers(relation, trigger));
-}
-
-/**
- * Describes, for messages, the parent's trigger that this partition trigger was copied from. Returns undefined if the
- * trigger is not a copy.
- */
-function* parentTriggerOf(
-  editor: SchemaEditor,
-  relation: Triggered,
-  trigger: TriggerDescriptor,
-): Steps<string | undefined> {
-  const [parentId] = (relation.kind === 'table' && relation.family?.parentIds) || [];
-  if (trigger.parentOid === undefined || parentId === undefined) return undefined;
-  return describeTrigger(editor, yield* tableWithId(editor, parentId), trigger);
+  yield* dropAll(editor, [yield* triggerAddress(editor, on, name)], { cascade: false });
 }
 
 export function* renameTrigger(editor: SchemaEditor, statement: RenameTrigger): Steps<void> {
@@ -214,17 +197,16 @@ export function* renameTrigger(editor: SchemaEditor, statement: RenameTrigger): 
   yield* writeTriggers(editor, relation, [...others, { ...trigger, name: newName }]);
 }
 
-export function* commentOnTrigger(
+/** Resolves a trigger, and checks that the user owns its relation. */
+export function* triggerAddress(
   editor: SchemaEditor,
   on: QualifiedName,
   name: string,
-  comment: string | undefined,
-): Steps<void> {
+): Steps<Address> {
   const relation = yield* requireRelation(editor, on);
-  const trigger = requireTrigger(relation, name);
+  const { oid } = requireTrigger(relation, name);
   yield* editor.requireOwner(relation, { kind: 'relation', name: relation.name });
-  const others = otherTriggers(relation, trigger);
-  yield* writeTriggers(editor, relation, [...others, { ...trigger, comment }]);
+  return addressAt('trigger', relation.id, oid);
 }
 
 /**

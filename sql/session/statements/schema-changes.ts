@@ -1,19 +1,20 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
 import type { Steps } from '../../../src/base/steps.ts';
-import { propagateToChildren } from '../../schema/inheritance-propagation.ts';
-import type { NamedBuild } from '../../schema/index-build.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { rebuildGraphIfStale } from '../../ddl/dependency-graph.ts';
+import type { Notice } from '../../errors/notice.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { completeIndex } from './index-completion.ts';
-import type { Notice } from '../../errors/notice.ts';
-import type { SessionContext } from '../session-context.ts';
-import { restarting } from '../run/statement-restart.ts';
-import type { Job, RunMode } from '../run/job.ts';
-import { sequenceNames } from '../table-lookup.ts';
-import { makeEditor } from './session-editor.ts';
 import { noParameter } from '../../parser/parse.ts';
+import type { NamedBuild } from '../../schema/index-build.ts';
+import { propagateToChildren } from '../../schema/inheritance-propagation.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import { restarting } from '../run/statement-restart.ts';
+import type { SessionContext } from '../session-context.ts';
+import { sequenceNames } from '../table-lookup.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
+import { completeIndex } from './index-completion.ts';
+import { makeEditor } from './session-editor.ts';
 
 interface SchemaChange {
   readonly tag: string;
@@ -59,6 +60,7 @@ export function* runSchemaChange(
       note: (notice) => notices.push(notice),
       buildLater: isAlone ? (build) => builds.push(build) : undefined,
     });
+    if (!block.isReadOnly) yield* rebuildGraphIfStale(editor);
     yield* ctx.routines.around([], apply(editor));
     yield* propagateToChildren(editor);
     for (const notice of notices) ctx.notice(mode.sink, notice);

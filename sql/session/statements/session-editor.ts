@@ -1,25 +1,24 @@
 /** Builds the `SchemaEditor` for a DDL statement from the session's transaction, settings and planner. */
+import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Notice } from '../../errors/notice.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
+import { Yielder } from '../../exec/operator.ts';
+import { TableRewrite } from '../../exec/tables/table-rewrite.ts';
+import { KINDS } from '../../objects/all-kinds.ts';
 import type { NamedBuild } from '../../schema/index-build.ts';
 import { SchemaEditor } from '../../schema/schema-change.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { TableRewrite } from '../../exec/tables/table-rewrite.ts';
 import { parseTimestamptz } from '../../types/datetime/temporal-parse.ts';
+import { checkBody } from '../routines/routine-statements.ts';
 import { execPorts, schemaLockOptions } from '../run/execution.ts';
-import type { Notice } from '../../errors/notice.ts';
+import type { Job } from '../run/job.ts';
 import type { SessionContext } from '../session-context.ts';
 import { SessionEvalContext } from '../session-eval-context.ts';
-import { settingOf } from './setting-statements.ts';
-import type { Job } from '../run/job.ts';
 import type { TransactionBlock } from '../transaction-block.ts';
-import { checkBody } from '../routines/routine-statements.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { withReferentialWork } from './deferred-checks.ts';
-import { usersAsDependents } from '../../schema/type-dependents.ts';
-import { Yielder } from '../../exec/operator.ts';
-import { dropWithDependents } from '../../schema/drop-objects.ts';
+import { settingOf } from './setting-statements.ts';
 
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
 const ROWS_PER_OBJECT = 64;
@@ -57,8 +56,7 @@ export function makeEditor(
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
-    dropWithDependents,
-    expressionsCalling: usersAsDependents,
+    kinds: KINDS,
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.routines.isChanging(tableId),
     mustBeUnrestricted: (what) => ctx.settings.mustBeUnrestricted(what),

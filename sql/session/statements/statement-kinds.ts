@@ -2,55 +2,64 @@
  * The table of statements: for each kind, how it runs, how it is described, and its traits. A kind of `Statement` that
  * has no entry does not compile. The single-row routes (point-runner.ts) do not pass through this table.
  */
+import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { alterTableWithDescendants } from '../../schema/inheritance-alter.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import { truncate } from '../../objects/table/truncate.ts';
+import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
+import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
+import type { Statement } from '../../parser/ast/ast-statement.ts';
+import type { PlannedStatement } from '../../parser/planned-statement.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
+import { alterCollation, createCollation } from '../../schema/collations.ts';
+import { alterStatistics, createStatistics } from '../../schema/column-groups.ts';
 import { commentOn } from '../../schema/comment.ts';
+import { createIndex } from '../../schema/create-objects.ts';
+import { createView } from '../../schema/create-view.ts';
+import { dropObjects } from '../../schema/drop-objects.ts';
 import { createExtension, dropExtension } from '../../schema/extensions.ts';
+import { alterTableWithDescendants } from '../../schema/inheritance-alter.ts';
 import { createTableWithInheritance } from '../../schema/inheritance-create.ts';
+import { changePolicies } from '../../schema/policies.ts';
+import { cluster, reindex } from '../../schema/reindex.ts';
+import { renameSchema } from '../../schema/rename-schema.ts';
 import { alterDefaultPrivileges } from '../../schema/roles/default-privileges.ts';
 import { grantPrivileges } from '../../schema/roles/grants.ts';
 import { changeOwned } from '../../schema/roles/owned-objects.ts';
 import { alterSchemaOwner } from '../../schema/roles/owners.ts';
 import { alterRole, createRole, dropRole, grantRole } from '../../schema/roles/role-changes.ts';
-import { createView } from '../../schema/create-view.ts';
-import { alterCollation, createCollation } from '../../schema/collations.ts';
-import { alterType, createType } from '../../schema/user-types.ts';
-import { createIndex } from '../../schema/create-objects.ts';
-import { dropObjects, truncate } from '../../schema/drop-objects.ts';
-import { changePolicies } from '../../schema/policies.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
-import { renameSchema } from '../../schema/rename-schema.ts';
-import { alterSequence, createSequence } from '../../schema/sequence-change.ts';
-import { notSupported } from '../../errors/sql-error.ts';
-import type { Statement } from '../../parser/ast/ast-statement.ts';
-import { runAlterSplit, RANGE_COLUMNS, showRanges, transferLeader } from './range-statements.ts';
-import { requireCheckpointPrivilege } from './privilege-checks.ts';
-import type { Job, RunMode } from '../run/job.ts';
-import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
-import { runDatabaseStatement } from './database-statements.ts';
-import { alterStatistics, createStatistics } from '../../schema/column-groups.ts';
-import { cluster, reindex } from '../../schema/reindex.ts';
-import { createSchemaWith } from '../../schema/schema-elements.ts';
+import { createDerived } from '../../schema/routines/create-derived.ts';
 import { createRoutine } from '../../schema/routines/create-routine.ts';
 import { alterRoutine, dropRoutines } from '../../schema/routines/routine-changes.ts';
-import { createDerived } from '../../schema/routines/create-derived.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { createSchemaWith } from '../../schema/schema-elements.ts';
+import { changeSearchObject } from '../../schema/search-objects.ts';
+import { alterSequence, createSequence } from '../../schema/sequence-change.ts';
 import {
   createTrigger,
   dropTrigger,
   renameTrigger,
 } from '../../schema/triggers/trigger-changes.ts';
-import { changeSearchObject } from '../../schema/search-objects.ts';
+import { alterType, createType } from '../../schema/user-types.ts';
+import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
+import { explainOptions } from '../run/explain-options.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import type { PreparedStatement } from '../run/prepared-statement.ts';
+import type { PreparedDescription } from '../session-api.ts';
+import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
+import { setConstraints } from './constraint-statements.ts';
 import { runCopy } from './copy-statements.ts';
 import { createTableAs } from './create-table-as.ts';
 import { closeCursors, declareCursor, fetchFrom, fetchedColumns } from './cursor-statements.ts';
-import { explainOptions } from '../run/explain-options.ts';
-import { lockTables } from './table-locks.ts';
+import { runDatabaseStatement } from './database-statements.ts';
 import { explain, explainColumns, explainedPart } from './explain-statement.ts';
-import type { PreparedStatement } from '../run/prepared-statement.ts';
 import { maintain } from './maintenance.ts';
-import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
-import type { PlannedStatement } from '../../parser/planned-statement.ts';
-import type { PreparedDescription } from '../session-api.ts';
+import { requireCheckpointPrivilege } from './privilege-checks.ts';
+import { runAlterSplit, RANGE_COLUMNS, showRanges, transferLeader } from './range-statements.ts';
+import { runMaterialized } from './refresh.ts';
+import type { Runner } from './runner.ts';
+import { runSchemaChange } from './schema-changes.ts';
 import {
   discard,
   resetVariable,
@@ -58,8 +67,10 @@ import {
   showColumns,
   showVariable,
 } from './setting-statements.ts';
-import { setConstraints } from './constraint-statements.ts';
 import { deallocate, executePrepared, prepareFromSql, describeExecute } from './sql-prepared.ts';
+import type { StatementTraits } from './statement-traits.ts';
+import { DEFAULT_TRAITS, QUERY_TRAITS } from './statement-traits.ts';
+import { lockTables } from './table-locks.ts';
 import {
   begin,
   commit,
@@ -69,16 +80,6 @@ import {
   releaseSavepoint,
   savepoint,
 } from './transaction-statements.ts';
-import { runMaterialized } from './refresh.ts';
-import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
-import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
-import { DEFAULT_TRAITS, QUERY_TRAITS } from './statement-traits.ts';
-import type { StatementTraits } from './statement-traits.ts';
-import { must } from '../../../src/base/assert.ts';
-import { plannedOf } from '../../parser/planned-statement.ts';
-import { runSchemaChange } from './schema-changes.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Runner } from './runner.ts';
 
 type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;

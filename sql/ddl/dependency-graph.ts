@@ -1,0 +1,172 @@
+/**
+ * The stored dependency graph. It is an index over the descriptors: the edges that a descriptor declares (`references`)
+ * are stored under the id at their far end, in the transaction that writes the descriptor. So an object's edges are
+ * those of its own descriptor plus one range of keys. Temporary objects and open tables are in memory, and need no
+ * index.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { DatabaseKeys } from '../catalog/catalog-keys.ts';
+import type { Address, Dependency } from '../catalog/dependencies.ts';
+import {
+  decodeDependencies,
+  encodeDependencies,
+  isSameAddress,
+  otherEnd,
+} from '../catalog/dependencies.ts';
+import { encodeDescriptor } from '../catalog/descriptor-codec.ts';
+import type { Descriptor } from '../catalog/descriptors.ts';
+import { isOwnable } from '../catalog/descriptors.ts';
+import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
+import { isTemporary, isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { rowsIn } from '../catalog/txn-catalog.ts';
+import type { SchemaEditor } from '../schema/schema-change.ts';
+import type { CatalogObject, ObjectKinds } from './object-kind.ts';
+import { kindOfDescriptor, referencesOf } from './object-kind.ts';
+import { idsUsedBy, withoutUserList } from './older-releases.ts';
+import { withNamedRelations } from './relation-literals.ts';
+
+/** Returns the keys and values that a descriptor contributes to the graph. */
+export function graphRowsOf(
+  kinds: ObjectKinds,
+  keys: DatabaseKeys,
+  descriptor: Descriptor | undefined,
+): Map<Key, string> {
+  const rows = new Map<Key, string>();
+  if (descriptor === undefined) return rows;
+  const { id } = descriptor;
+  const edges = referencesOf(kinds, descriptor);
+  const byOther = new Map<number, Dependency[]>();
+  for (const edge of edges) {
+    const other = otherEnd(edge, id);
+    if (other !== id) byOther.set(other, [...(byOther.get(other) ?? []), edge]);
+  }
+  for (const [other, shared] of byOther)
+    rows.set(keys.dependency('dependencies', other, id), encodeDependencies(shared));
+  for (const other of idsUsedBy(descriptor, edges))
+    rows.set(keys.dependency('uses', other, id), String(id));
+  return rows;
+}
+
+export function* storedGraphRows(txn: KvTxn, keys: DatabaseKeys): Steps<Map<Key, string>> {
+  const rows = [
+    ...(yield* rowsIn(txn, keys.span('dependencies'))),
+    ...(yield* rowsIn(txn, keys.span('uses'))),
+  ];
+  return new Map(rows.map(({ key, value }) => [key, textOf(value)]));
+}
+
+function textOf(value: Uint8Array): string {
+  return Buffer.from(value).toString('latin1');
+}
+
+export function* writeGraphRows(
+  txn: KvTxn,
+  had: ReadonlyMap<Key, string>,
+  has: ReadonlyMap<Key, string>,
+): Steps<void> {
+  for (const key of had.keys()) if (!has.has(key)) yield* wait(txn.delete(key, undefined));
+  for (const [key, text] of has) {
+    if (had.get(key) !== text) yield* wait(txn.put(key, Buffer.from(text, 'latin1'), undefined));
+  }
+}
+
+/** Updates the graph for a descriptor that was created, changed or dropped. */
+export function* updateGraph(
+  { ports: { kinds, catalog, txn } }: SchemaEditor,
+  before: Descriptor | undefined,
+  after: Descriptor | undefined,
+): Steps<void> {
+  const { id } = must(after ?? before);
+  if (isTemporaryId(id)) return;
+  for (const edge of referencesOf(kinds, after)) rejectTemporaryDependency(id, otherEnd(edge, id));
+  const { keys } = catalog;
+  yield* writeGraphRows(txn, graphRowsOf(kinds, keys, before), graphRowsOf(kinds, keys, after));
+}
+
+/** Returns the edges that other descriptors have with the descriptor or object `id`, by descriptor, oldest first. */
+function* foreignEdges(
+  { ports: { kinds, catalog, txn }, openTables }: SchemaEditor,
+  id: number,
+): Steps<Map<number, readonly Dependency[]>> {
+  const found = new Map<number, readonly Dependency[]>();
+  const { keys } = catalog;
+  for (const { key, value } of isTemporaryId(id) ? [] : yield* rowsIn(txn, keys.dependenciesOf(id)))
+    found.set(must(keys.idsOf(key)[1]), decodeDependencies(textOf(value)));
+  const open = Array.from(openTables.values(), (builder) => builder.finish());
+  for (const other of [...(catalog.temporary?.all() ?? []), ...open]) {
+    const edges = referencesOf(kinds, other).filter((edge) => otherEnd(edge, other.id) === id);
+    if (other.id !== id && edges.length > 0) found.set(other.id, edges);
+    else found.delete(other.id);
+  }
+  return found;
+}
+
+/** Returns the declared edges from and to the descriptor or object `id`, including those of its parts. */
+export function* edgesAround(editor: SchemaEditor, id: number): Steps<readonly Dependency[]> {
+  const own = referencesOf(editor.ports.kinds, yield* editor.descriptor(id));
+  return [...own, ...[...(yield* foreignEdges(editor, id)).values()].flat()];
+}
+
+/** Returns the other descriptors that have a matching edge with the descriptor `id`, oldest first. */
+export function* descriptorsReferring(
+  editor: SchemaEditor,
+  id: number,
+  isWanted: (edge: Dependency) => boolean,
+): Steps<Descriptor[]> {
+  const found: Descriptor[] = [];
+  for (const [other, edges] of yield* foreignEdges(editor, id)) {
+    const descriptor = edges.some(isWanted)
+      ? yield* editor.ports.catalog.descriptorInTxn(other)
+      : undefined;
+    if (descriptor !== undefined) found.push(descriptor);
+  }
+  return found;
+}
+
+/** Returns the descriptors that hold a copy of a type, row type, routine or collation, at any depth. */
+export function descriptorsEmbedding(
+  editor: SchemaEditor,
+  { id }: Descriptor,
+): Steps<Descriptor[]> {
+  return descriptorsReferring(editor, id, ({ type }) => type === 'embedded');
+}
+
+/** Returns the objects that would need CASCADE because they depend directly on the object. */
+export function* directDependents(editor: SchemaEditor, address: Address): Steps<CatalogObject[]> {
+  const object = yield* editor.object(address);
+  const implied =
+    object === undefined ? [] : yield* object.kind.impliedDependencies(editor, object.value);
+  const found: CatalogObject[] = [];
+  for (const { from, to, type } of [...(yield* edgesAround(editor, address.id)), ...implied]) {
+    const dependent =
+      type === 'normal' && isSameAddress(to, address) ? yield* editor.object(from) : undefined;
+    if (dependent !== undefined) found.push(dependent);
+  }
+  return found;
+}
+
+/**
+ * Rebuilds the graph from the descriptors if an older release has changed the schema since the graph was complete. Every
+ * DDL statement starts with this. The rebuild is part of the statement's transaction, so it is atomic.
+ */
+export function* rebuildGraphIfStale(editor: SchemaEditor): Steps<void> {
+  const { kinds, catalog, txn } = editor.ports;
+  if ((yield* catalog.withoutReadSet(catalog.graphState())) !== 'stale') return;
+  const objects = (yield* catalog.all()).filter(isOwnable).filter((each) => !isTemporary(each));
+  const rows = new Map<Key, string>();
+  for (const stored of objects) {
+    yield* editor.ports.yieldIfDue();
+    const linked = yield* withNamedRelations(catalog, withoutUserList(stored), undefined);
+    // Only DDL reads these fields, and never from a cache. The version stays, so that writers need not wait.
+    if (Buffer.compare(encodeDescriptor(linked), encodeDescriptor(stored)) !== 0)
+      yield* catalog.write(linked);
+    for (const [key, text] of graphRowsOf(kinds, catalog.keys, linked)) rows.set(key, text);
+  }
+  yield* writeGraphRows(txn, yield* storedGraphRows(txn, catalog.keys), rows);
+  yield* catalog.stampGraph();
+  for (const object of objects) yield* kindOfDescriptor(kinds, object).upgrade(editor, object);
+}

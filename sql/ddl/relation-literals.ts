@@ -1,0 +1,96 @@
+/** Resolves the relations that defaults and checks name in strings (see named-relations.ts). */
+import type { Steps } from '../../src/base/steps.ts';
+import type { Descriptor, NamedRelation } from '../catalog/descriptors.ts';
+import {
+  mayNameRelations,
+  placesOf,
+  relationLiteralsIn,
+  relationTextsOf,
+  sequenceArgument,
+  sequenceLiteralsIn,
+} from '../catalog/named-relations.ts';
+import type { TxnCatalog } from '../catalog/txn-catalog.ts';
+import { undefinedTable } from '../errors/sql-error.ts';
+import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
+import { fullName, plainName, relationOfText } from '../parser/names/relation-names.ts';
+import type { SchemaEditor } from '../schema/schema-change.ts';
+import type { Found } from '../schema/schema-names.ts';
+
+/**
+ * Schema-qualifies the relations that a new default or check names, so that its meaning does not depend on the search
+ * path.
+ */
+export function* withQualifiedStrings(editor: SchemaEditor, written: Expr): Steps<Expr> {
+  const expr = structuredClone(written);
+  for (const literal of relationLiteralsIn(expr)) {
+    const found = yield* relationNamedBy(editor, literal);
+    if (found === undefined) continue;
+    const { name } = relationOfText(literal.value);
+    Object.assign(literal, { value: fullName({ schema: found.schema, name }) });
+  }
+  return expr;
+}
+
+/** Does the same for a default, and fails with 42P01 if a sequence does not exist. */
+export function* qualifiedDefault(editor: SchemaEditor, expr: Expr): Steps<Expr> {
+  const sequences = new Set<unknown>();
+  for (const literal of sequenceLiteralsIn(expr)) {
+    const found = yield* relationNamedBy(editor, literal);
+    if (found?.kind === 'sequence') sequences.add(literal);
+    if (found !== undefined) continue;
+    editor.ports.at(literal.position, () => {
+      throw undefinedTable(plainName(literal.value));
+    });
+  }
+  return yield* withQualifiedStrings(editor, withoutCasts(expr, sequences) as Expr);
+}
+
+function relationNamedBy(
+  editor: SchemaEditor,
+  { value, position }: StringLiteral,
+): Steps<Found | undefined> {
+  return editor.find({ ...relationOfText(value), catalog: undefined, position });
+}
+
+/** Removes the redundant `regclass` casts around `literals`. */
+function withoutCasts(node: unknown, literals: ReadonlySet<unknown>): unknown {
+  if (Array.isArray(node)) return node.map((each) => withoutCasts(each, literals));
+  if (typeof node !== 'object' || node === null) return node;
+  const operand = sequenceArgument(node as Expr);
+  if (literals.has(operand)) return operand;
+  return Object.fromEntries(
+    Object.entries(node).map(([key, value]) => [key, withoutCasts(value, literals)]),
+  );
+}
+
+/**
+ * Returns the descriptor with its `namedRelations`. A string keeps the relation that it had in the version `before`.
+ * The others are looked up, without checking USAGE on their schemas, because the user did not write them just now.
+ */
+export function* withNamedRelations(
+  catalog: TxnCatalog,
+  holder: Descriptor,
+  before: Descriptor | undefined,
+): Steps<Descriptor> {
+  if (!mayNameRelations(holder)) return holder;
+  const known =
+    before !== undefined && mayNameRelations(before) ? before.namedRelations : undefined;
+  const named: NamedRelation[] = [];
+  for (const text of relationTextsOf(holder)) {
+    const kept = known?.find((each) => each.text === text && !catalog.hasDropped(each.relationId));
+    const relationId = kept?.relationId ?? (yield* lookUp(catalog, placesOf(holder, text)));
+    if (relationId !== undefined) named.push({ text, relationId });
+  }
+  return { ...holder, namedRelations: named.length === 0 ? undefined : named };
+}
+
+function* lookUp(
+  catalog: TxnCatalog,
+  { schemas, name }: ReturnType<typeof placesOf>,
+): Steps<number | undefined> {
+  for (const schema of schemas) {
+    const entry = yield* catalog.nameInTxn(schema, name);
+    if (entry !== undefined) return entry.kind === 'index' ? undefined : entry.id;
+  }
+  return undefined;
+}

@@ -1,0 +1,112 @@
+/** The usual implementations of the operations of an object kind. */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { Dependency } from '../catalog/dependencies.ts';
+import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
+import { isOwnable } from '../catalog/descriptors.ts';
+import { keyName, namespaceOf } from '../catalog/namespaces.ts';
+import { classOf } from '../catalog/system/oids.ts';
+import { kindOf } from '../catalog/table-kinds.ts';
+import { changeObject } from '../ddl/alter-object.ts';
+import type { DescriptorKind, ObjectKind, Place } from '../ddl/object-kind.ts';
+import { internalError, SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { SchemaEditor } from '../schema/schema-change.ts';
+
+export function nothing(): Steps<void> {
+  return wait(undefined);
+}
+
+export function noDependencies(): Steps<readonly Dependency[]> {
+  return wait([]);
+}
+
+/** `setComment` for the kinds that COMMENT ON never resolves to. */
+export function noComment(): never {
+  throw internalError('this kind of object has no comment');
+}
+
+/** Returns the operations that are the same for most kinds with a descriptor. */
+export function descriptorOperations<K extends Ownable['kind']>(
+  kind: K,
+): Omit<DescriptorKind<Extract<Ownable, { kind: K }>>, 'references' | 'remap' | 'checkMove'> {
+  const isOfKind = (found: Descriptor | undefined): found is Extract<Ownable, { kind: K }> =>
+    found?.kind === kind;
+  return {
+    *find(source, { id }) {
+      const found = yield* source.descriptor(id);
+      return isOfKind(found) ? found : undefined;
+    },
+    catalogAddress: ({ id }, holder) => [classOf(holder ?? { kind }), id],
+    describe: describeDescriptor,
+    impliedDependencies: noDependencies,
+    drop: (editor, object) => editor.remove(object),
+    setComment: (editor, object, comment) => changeObject(editor, object, { comment }),
+    replace: (editor, _before, after) => editor.write(after),
+    upgrade: nothing,
+  };
+}
+
+export function describeDescriptor(editor: SchemaEditor, object: Descriptor): string {
+  return `${kindOf(object)} ${editor.displayName(object)}`;
+}
+
+/** `checkMove` for a kind with its own namespace. */
+export function* requireFreePlace(
+  editor: SchemaEditor,
+  object: Ownable,
+  { schema, name }: Place,
+): Steps<void> {
+  if (!(yield* editor.isNameTaken(schema, keyName(namespaceOf(object), name)))) return;
+  const message = `${object.kind} "${name}" already exists in schema "${schema}"`;
+  throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+}
+
+/** `checkMove` for a relation that has a row type. */
+export function* requireFreeRelationPlace(
+  editor: SchemaEditor,
+  _relation: Ownable,
+  { schema, name }: Place,
+): Steps<void> {
+  yield* editor.requireFreeName(schema, name);
+  yield* editor.requireNoTypeNamed(schema, name);
+}
+
+/** An object that is stored in the descriptor `holder`. */
+export interface Part<P> {
+  readonly holder: Ownable;
+  readonly part: P;
+}
+
+/** Returns the operations that are the same for most parts. `partsIn` lists the parts of this kind in a descriptor. */
+export function partOperations<P extends { readonly oid?: number | undefined }>(
+  classId: number,
+  partsIn: (holder: Ownable) => readonly P[] | undefined,
+): Pick<ObjectKind<Part<P>>, 'find' | 'catalogAddress' | 'impliedDependencies'> {
+  return {
+    *find(source, address) {
+      const holder = yield* source.descriptor(address.id);
+      if (holder === undefined || !isOwnable(holder)) return undefined;
+      const part = partsIn(holder)?.find(({ oid }) => oid === address.part);
+      return part && { holder, part };
+    },
+    catalogAddress: ({ part }) => [classId, part],
+    impliedDependencies: noDependencies,
+  };
+}
+
+/** Returns the list with `changes` applied to the part that has this OID. */
+export function withPart<P extends { readonly oid?: number | undefined }>(
+  parts: readonly P[],
+  oid: number | undefined,
+  changes: Partial<P>,
+): P[] {
+  return parts.map((each) => (each.oid === oid ? { ...each, ...changes } : each));
+}
+
+export function withoutPart<P extends { readonly oid?: number | undefined }>(
+  parts: readonly P[],
+  oid: number | undefined,
+): P[] {
+  return parts.filter((each) => each.oid !== oid);
+}

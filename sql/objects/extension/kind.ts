@@ -1,0 +1,69 @@
+/** Extensions as catalog objects, and their built-in members: operator classes and dictionaries. */
+import { must } from '../../../src/base/assert.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { addressAt, dependency } from '../../catalog/dependencies.ts';
+import { OPERATOR_CLASS_LIST } from '../../catalog/operator-classes.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
+import type { ExtensionEntry } from '../../catalog/txn-catalog.ts';
+import type { ObjectKind } from '../../ddl/object-kind.ts';
+import { removeExtension } from '../../schema/extensions.ts';
+import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
+import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import { noComment, noDependencies, nothing } from '../common-operations.ts';
+
+interface Member {
+  readonly classId: number;
+  readonly oid: number;
+  readonly extension: string;
+  readonly description: string;
+}
+
+function allMembers(): Member[] {
+  const classes = OPERATOR_CLASS_LIST.flatMap(({ oid, name, method, extension }) => {
+    const description = `operator class ${name} for access method ${method}`;
+    return extension === undefined
+      ? []
+      : { classId: CLASS.operatorClass, oid, extension, description };
+  });
+  const oid = must(SHIPPED_DICTIONARIES.get('unaccent'));
+  return [
+    ...classes,
+    {
+      classId: CLASS.dictionary,
+      oid,
+      extension: 'unaccent',
+      description: 'text search dictionary unaccent',
+    },
+  ];
+}
+
+export const EXTENSION_MEMBER_KIND: ObjectKind<Member> = {
+  find: (_source, { id }) => wait(allMembers().find(({ oid }) => oid === id)),
+  catalogAddress: ({ id }) => [must(allMembers().find(({ oid }) => oid === id)).classId, id],
+  describe: (_editor, { description }) => description,
+  impliedDependencies: noDependencies,
+  drop: nothing,
+  setComment: noComment,
+};
+
+export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
+  *find({ catalog }, { id }) {
+    return (yield* catalog.extensions()).find(({ oid }) => oid === id);
+  },
+  catalogAddress: ({ id }) => [CLASS.extension, id],
+  describe: (_editor, { name }) => `extension ${name}`,
+  drop: removeExtension,
+  setComment: ({ catalog }, { oid }, text) =>
+    catalog.writeComment({ catalog: CLASS.extension, object: oid, text }),
+
+  impliedDependencies(_editor, { name, oid }) {
+    const typeId = TYPES_OF_EXTENSIONS.get(name);
+    const members = allMembers()
+      .filter(({ extension }) => extension === name)
+      .map((member) => addressAt('extension member', member.oid));
+    if (typeId !== undefined) members.push(addressAt('type', typeId));
+    return wait(
+      members.map((member) => dependency(member, addressAt('extension', oid), 'extension')),
+    );
+  },
+};

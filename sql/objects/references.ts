@@ -1,0 +1,104 @@
+/** Builds the dependency edges that many kinds of objects have: on types, and on the objects that stored SQL names. */
+import { isSignature } from '../catalog/called-routines.ts';
+import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
+import type { Address, Dependency } from '../catalog/dependencies.ts';
+import { addressAt, addressOf, dependency } from '../catalog/dependencies.ts';
+import type {
+  Descriptor,
+  NamedRelation,
+  TableDescriptor,
+  TypeDescriptor,
+  ViewDescriptor,
+  ViewUse,
+} from '../catalog/descriptors.ts';
+import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { relationTextsIn } from '../catalog/named-relations.ts';
+import { parseKeyName } from '../catalog/namespaces.ts';
+import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
+import { enumOidOf } from '../types/enumeration.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { typeOid } from '../types/sql-type.ts';
+import { partsOf, userTypeName } from '../types/user-types.ts';
+
+/** Returns the edges to the user-defined types in `types`, and to the routines whose signatures are among them. */
+export function onTypes(from: Address, types: readonly SqlType[] = []): Dependency[] {
+  return types.flatMap((type) => {
+    if (isSignature(type)) return dependency(from, addressAt('routine', type.routine.id));
+    const id = enumOidOf(typeOid(type));
+    if (id < FIRST_OBJECT_ID) return [];
+    return dependency(from, addressAt(id === typeOid(type) ? 'type' : 'array type', id));
+  });
+}
+
+export function onCollation(from: Address, oid = 0): Dependency[] {
+  return oid < FIRST_OBJECT_ID ? [] : [dependency(from, addressAt('collation', oid))];
+}
+
+/** Returns the edges of a column, attribute or domain to its type and collation. */
+export function onDeclaredType(from: Address, type: SqlType): Dependency[] {
+  return [...onTypes(from, [type]), ...onCollation(from, type.collation?.oid)];
+}
+
+/** Returns the edges of SQL whose names were resolved when it was stored. Needed columns stand for their relation. */
+export function onUses(from: Address, uses: readonly ViewUse[] = []): Dependency[] {
+  return uses.flatMap(({ relationId, name, columns }) => {
+    const needed = columns.filter(({ isNeeded }) => isNeeded);
+    if (needed.length === 0)
+      return dependency(from, addressAt(parseKeyName(name).namespace, relationId));
+    return needed.map(({ id }) => dependency(from, addressAt('column', relationId, id)));
+  });
+}
+
+/** Returns the edges of a default or check to the relations that it names in strings. */
+export function onNamedRelations(
+  from: Address,
+  sql: string | undefined,
+  named: readonly NamedRelation[] = [],
+): Dependency[] {
+  const texts = named.length === 0 ? [] : relationTextsIn(sql);
+  return named
+    .filter(({ text }) => texts.includes(text))
+    .map(({ relationId }) => dependency(from, addressAt('relation', relationId)));
+}
+
+export function onConfigurations(
+  from: Address,
+  all: readonly ConfigurationDescriptor[] = [],
+): Dependency[] {
+  return all.map((each) => dependency(from, addressOf(each)));
+}
+
+/** Returns the edges of a partition's copy of an index, key or trigger. `parentOid` is absent for any other part. */
+export function onOriginal(
+  from: Address,
+  holder: Descriptor,
+  parentOid: number | undefined,
+): Dependency[] {
+  const parentId = holder.kind === 'table' ? holder.family?.parentIds[0] : undefined;
+  if (parentOid === undefined || parentId === undefined) return [];
+  return [
+    dependency(from, addressAt(from.kind, parentId, parentOid), 'partition parent'),
+    dependency(from, addressOf(holder), 'partition table'),
+  ];
+}
+
+/** Returns the edges of a descriptor that defines a type: those of its array type, and those to what it embeds. */
+export function ofTypeDefinition(
+  holder: TableDescriptor | ViewDescriptor | TypeDescriptor,
+): Dependency[] {
+  const own = addressOf(holder);
+  const type = addressAt('type', holder.id);
+  const edges = [dependency(addressAt('array type', holder.id), type, 'internal')];
+  if (holder.kind !== 'type') edges.push(dependency(type, own, 'internal'));
+  const embed = (kind: Address['kind'], id = 0): void => {
+    if (id >= FIRST_OBJECT_ID) edges.push(dependency(own, addressAt(kind, id), 'embedded'));
+  };
+  const visit = (part: SqlType): void => {
+    if (isSignature(part)) embed('routine', part.routine.id);
+    embed('type', userTypeName(part)?.oid);
+    embed('collation', part.collation?.oid);
+    partsOf(part).forEach(visit);
+  };
+  typesEmbeddedIn(holder).forEach(visit);
+  return edges;
+}

@@ -1,0 +1,96 @@
+/** Replaces the descriptor ids in the structures that many kinds of descriptors contain, for a copy of a database. */
+import { isSignature } from '../catalog/called-routines.ts';
+import type { Callee } from '../catalog/derived-routines.ts';
+import type { ViewUse } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
+import { mapDictionaries } from '../catalog/search-objects.ts';
+import type { IdMap } from '../ddl/object-kind.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import type { DomainDefinition } from '../types/user-types.ts';
+import { mapFields } from '../types/user-types.ts';
+
+export function remapType(type: SqlType, ids: IdMap): SqlType {
+  const { oid, element, fields, domain, collation, multirange } = type;
+  return {
+    ...type,
+    oid: ids(oid),
+    ...(element && { element: remapType(element, ids) }),
+    ...(fields && { fields: remapFields(fields, ids) }),
+    ...(domain && { domain: { ...domain, ...remapDomain(domain, ids), oid: ids(domain.oid) } }),
+    ...(collation && { collation: { ...collation, oid: ids(collation.oid) } }),
+    ...(multirange && { multirange: { ...multirange, oid: ids(multirange.oid) } }),
+    ...(isSignature(type) && { routine: remapRoutine(type.routine, ids) }),
+  };
+}
+
+export function remapTypes(
+  types: readonly SqlType[] | undefined,
+  ids: IdMap,
+): readonly SqlType[] | undefined {
+  return types?.map((type) => remapType(type, ids));
+}
+
+export function remapFields<T extends { readonly type: SqlType }>(
+  fields: readonly T[],
+  ids: IdMap,
+): T[] {
+  return mapFields(fields, (type) => remapType(type, ids));
+}
+
+export function remapDomain(domain: DomainDefinition, ids: IdMap): DomainDefinition {
+  return {
+    ...domain,
+    base: remapType(domain.base, ids),
+    defaultTypes: remapTypes(domain.defaultTypes, ids),
+    checks: domain.checks.map((check) => ({ ...check, types: remapTypes(check.types, ids) })),
+  };
+}
+
+export function remapUses<T extends { readonly relationId: number }>(
+  uses: readonly T[],
+  ids: IdMap,
+): T[] {
+  return uses.map((use) => ({ ...use, relationId: ids(use.relationId) }));
+}
+
+/** Remaps a query, condition or routine body whose names were resolved when it was stored. */
+export function remapStoredSql<T extends { readonly uses: readonly ViewUse[] }>(
+  stored: T | undefined,
+  ids: IdMap,
+): T | undefined {
+  return stored && { ...stored, uses: remapUses(stored.uses, ids) };
+}
+
+export function remapRoutine(routine: RoutineDescriptor, ids: IdMap): RoutineDescriptor {
+  const { aggregate, operator, cast } = routine;
+  const callee = (each: Callee): Callee => ({ ...each, oid: ids(each.oid) });
+  return {
+    ...routine,
+    id: ids(routine.id),
+    parameters: remapFields(routine.parameters, ids).map((each) => {
+      return { ...each, defaultUses: each.defaultUses && remapUses(each.defaultUses, ids) };
+    }),
+    result: remapType(routine.result, ids),
+    resolved: remapStoredSql(routine.resolved, ids),
+    aggregate: aggregate && {
+      ...aggregate,
+      step: callee(aggregate.step),
+      final: aggregate.final && callee(aggregate.final),
+      stateType: remapType(aggregate.stateType, ids),
+    },
+    operator: operator && callee(operator),
+    cast: cast && { ...cast, by: cast.by && callee(cast.by) },
+  };
+}
+
+export function remapConfiguration(
+  configuration: ConfigurationDescriptor,
+  ids: IdMap,
+): ConfigurationDescriptor {
+  const mappings = mapDictionaries(configuration.mappings, (each) => ({
+    ...each,
+    oid: ids(each.oid),
+  }));
+  return { ...configuration, id: ids(configuration.id), mappings };
+}

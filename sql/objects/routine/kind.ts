@@ -1,0 +1,55 @@
+/** Functions, procedures, aggregates, operators and casts as catalog objects. */
+import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
+import { calleeIds } from '../../catalog/derived-routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import { routineSignature, usesOfRoutine } from '../../catalog/routines.ts';
+import type { DescriptorKind } from '../../ddl/object-kind.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import {
+  describeRoutine,
+  findSameSignature,
+  removeRoutine,
+  replaceRoutine,
+} from '../../schema/routines/stored-routines.ts';
+import { descriptorOperations } from '../common-operations.ts';
+import { onTypes, onUses } from '../references.ts';
+import { remapRoutine } from '../remap.ts';
+import { resolveStoredNames } from './upgrade.ts';
+
+export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
+  ...descriptorOperations('routine'),
+  describe: describeRoutine,
+  drop: removeRoutine,
+  remap: remapRoutine,
+  upgrade: resolveStoredNames,
+
+  references(routine) {
+    const { id, result, aggregate, parameters } = routine;
+    const own = addressOf(routine);
+    return [
+      ...onTypes(own, [
+        result,
+        aggregate?.stateType ?? result,
+        ...parameters.map(({ type }) => type),
+      ]),
+      ...calleeIds(routine).map((callee) => dependency(own, addressAt('routine', callee))),
+      ...onUses(
+        own,
+        usesOfRoutine(routine).filter(({ relationId }) => relationId !== id),
+      ),
+    ];
+  },
+
+  *checkMove(editor, routine, to) {
+    const after = { ...routine, ...to };
+    if ((yield* findSameSignature(editor, after)) === undefined) return;
+    const signature = routineSignature(after).replaceAll(',', ', ');
+    const message = `function ${signature} already exists in schema "${after.schema}"`;
+    throw new SqlError(SQLSTATE.DUPLICATE_FUNCTION, message);
+  },
+
+  *replace(editor, before, after) {
+    yield* replaceRoutine(editor, before, after);
+  },
+};

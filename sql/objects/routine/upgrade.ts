@@ -1,0 +1,56 @@
+/** Resolves the names in the SQL-standard bodies and parameter defaults that an older release stored as plain text. */
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
+import { resolvedBodyOf, usesOfRoutine } from '../../catalog/routines.ts';
+import { isTemporaryId, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { parseSearchPath } from '../../parser/names/search-path.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { withNamesInTxn } from '../../schema/names-in-txn.ts';
+import { resolveDefault, resolveStandardBody } from '../../schema/routines/create-routine.ts';
+import { SchemaEditor } from '../../schema/schema-change.ts';
+
+/** A text that no longer binds stays as it is, and reports its error when the routine is called. */
+export function* resolveStoredNames(asked: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
+  const lacksBody = routine.standardPath !== undefined && resolvedBodyOf(routine) === undefined;
+  if (!lacksBody && !routine.parameters.some(lacksUses)) return;
+  const owner = roleWithOid(yield* asked.catalog.roles(), ownerOf(routine))?.name ?? '';
+  const searchPath = pathOfRoutines(parseSearchPath(routine.standardPath ?? '', owner));
+  const editor = new SchemaEditor({ ...asked.asSuperuser().ports, searchPath });
+  const parameters: RoutineParameter[] = [];
+  for (const each of routine.parameters)
+    parameters.push((lacksUses(each) && (yield* unlessInvalid(withUses(editor, each)))) || each);
+  const resolved = lacksBody
+    ? yield* unlessInvalid(resolveStandardBody(editor, routine))
+    : routine.resolved;
+  const after = { ...routine, parameters, resolved, version: routine.version + 1 };
+  const uses = usesOfRoutine(after);
+  if (resolved === undefined && parameters.every((each, i) => each === routine.parameters[i]))
+    return;
+  // The routine means the same as before, so the copies in other descriptors need not change.
+  if (!uses.some(({ relationId }) => isTemporaryId(relationId))) yield* editor.write(after);
+}
+
+function lacksUses({ defaultSql, defaultUses }: RoutineParameter): boolean {
+  return defaultSql !== undefined && defaultUses === undefined;
+}
+
+function withUses(editor: SchemaEditor, parameter: RoutineParameter): Steps<RoutineParameter> {
+  const expr = parseExpression(must(parameter.defaultSql));
+  return withNamesInTxn(editor, (names) => ({
+    ...parameter,
+    ...resolveDefault(names, expr, parameter.type),
+  }));
+}
+
+function* unlessInvalid<T>(binding: Steps<T>): Steps<T | undefined> {
+  try {
+    return yield* binding;
+  } catch (error) {
+    // Cancellations, conflicts and lack of resources are not faults of the text.
+    if (error instanceof SqlError && !/^(40|5)/.test(error.sqlState)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,154 @@
+/** The columns of tables, views and composite types, and their defaults, as catalog objects. */
+import type { Steps } from '../../../../src/base/steps.ts';
+import type { Address, Dependency, DependencyType } from '../../../catalog/dependencies.ts';
+import { addressAt, dependency } from '../../../catalog/dependencies.ts';
+import type {
+  ColumnDescriptor,
+  Descriptor,
+  RelationDescriptor,
+  TableDescriptor,
+} from '../../../catalog/descriptors.ts';
+import { columnsByName, isOwnable, ownedSequenceIds } from '../../../catalog/descriptors.ts';
+import { namesIn } from '../../../catalog/index-parts.ts';
+import { CLASS } from '../../../catalog/system/oids.ts';
+import type { ObjectKind } from '../../../ddl/object-kind.ts';
+import { alterTableById } from '../../../schema/alteration.ts';
+import { viewsNeeding } from '../../../schema/indirect-readers.ts';
+import { changeTable } from '../../../schema/inheritance-links.ts';
+import type { SchemaEditor } from '../../../schema/schema-change.ts';
+import type { Part } from '../../common-operations.ts';
+import {
+  describeDescriptor,
+  noComment,
+  noDependencies,
+  nothing,
+  partOperations,
+} from '../../common-operations.ts';
+import { onConfigurations, onDeclaredType, onNamedRelations, onTypes } from '../../references.ts';
+
+type Column = Pick<ColumnDescriptor, 'id' | 'name'> & { readonly defaultOid?: number | undefined };
+
+export function columnsOfHolder(holder: Descriptor | undefined): readonly Column[] {
+  if (holder?.kind === 'type') return holder.attributes ?? [];
+  return holder?.kind === 'table' || holder?.kind === 'view' ? columnsByName(holder) : [];
+}
+
+function describeColumn(editor: SchemaEditor, { holder, part }: Part<Column>): string {
+  return `column ${part.name} of ${holder.kind === 'type' ? 'composite ' : ''}${describeDescriptor(editor, holder)}`;
+}
+
+/** Changes a column. The fields of `changes` must be ones that the holder's columns have. */
+function* changeColumn(
+  editor: SchemaEditor,
+  { holder, part: { name } }: Part<Column>,
+  changes: Partial<
+    Pick<ColumnDescriptor, 'comment' | 'defaultSql' | 'defaultOid' | 'defaultTypes'>
+  >,
+): Steps<void> {
+  const changed = <T extends { readonly name: string }>(all: readonly T[] = []): T[] =>
+    all.map((each) => (each.name === name ? { ...each, ...changes } : each));
+  const version = holder.version + 1;
+  if (holder.kind === 'view')
+    yield* editor.write({ ...holder, columns: changed(holder.columns), version });
+  else if (holder.kind === 'type')
+    yield* editor.write({ ...holder, attributes: changed(holder.attributes), version });
+  else {
+    yield* changeTable(editor, holder.id, (builder) => {
+      builder.replaceColumn({ ...builder.requireColumn(name), ...changes });
+    });
+  }
+}
+
+export const COLUMN_KIND: ObjectKind<Part<Column>> = {
+  *find(source, address) {
+    const holder = yield* source.descriptor(address.id);
+    const part = columnsOfHolder(holder).find(({ id }) => id === address.part);
+    return part !== undefined && holder !== undefined && isOwnable(holder)
+      ? { holder, part }
+      : undefined;
+  },
+  catalogAddress: ({ id, part }, holder) => [
+    CLASS.relation,
+    id,
+    columnsOfHolder(holder).findIndex((each) => each.id === part) + 1,
+  ],
+  describe: describeColumn,
+  setComment: (editor, column, comment) => changeColumn(editor, column, { comment }),
+
+  /** Views may read the column as a field of a row. */
+  impliedDependencies(editor, { holder, part: { id } }) {
+    // The column keeps its position, so that the table's indexes and the aliases of later columns stay valid.
+    const blanked = <T extends Column>(all: readonly T[] = []): T[] =>
+      all.map((each) => (each.id === id ? { ...each, name: '' } : each));
+    const own = addressAt('column', holder.id, id);
+    if (holder.kind === 'table')
+      return viewsNeeding(editor, own, { ...holder, columns: blanked(holder.columns) });
+    if (holder.kind !== 'type') return noDependencies();
+    return viewsNeeding(editor, own, { ...holder, attributes: blanked(holder.attributes) });
+  },
+
+  drop(editor, { holder, part: { id } }) {
+    if (holder.kind === 'type') {
+      const attributes = holder.attributes?.filter((each) => each.id !== id);
+      return editor.write({ ...holder, attributes, version: holder.version + 1 });
+    }
+    return alterTableById(editor, holder.id, (builder) => {
+      builder.columns = builder.columns.filter((each) => each.id !== id);
+    });
+  },
+};
+
+export const DEFAULT_KIND: ObjectKind<Part<Column>> = {
+  ...partOperations(CLASS.default, (holder) =>
+    columnsOfHolder(holder).map((each) => ({ ...each, oid: each.defaultOid })),
+  ),
+  describe: (editor, column) => `default value for ${describeColumn(editor, column)}`,
+  setComment: noComment,
+  drop(editor, column, isDropped) {
+    if (isDropped(addressAt('column', column.holder.id, column.part.id))) return nothing();
+    return changeColumn(editor, column, {
+      defaultSql: undefined,
+      defaultOid: undefined,
+      defaultTypes: undefined,
+    });
+  },
+};
+
+/** Returns the edges from a part of a table to the columns that its SQL names. */
+export function onColumnsIn(
+  from: Address,
+  relation: RelationDescriptor,
+  names: readonly string[],
+  type: DependencyType,
+): Dependency[] {
+  return (names.length === 0 ? [] : columnsByName(relation))
+    .filter(({ name }) => names.includes(name))
+    .map(({ id }) => dependency(from, addressAt('column', relation.id, id), type));
+}
+
+export function columnReferences(table: TableDescriptor): Dependency[] {
+  return table.columns.flatMap((column) => {
+    const { type, identity, defaultSql, generatedSql } = column;
+    const own = addressAt('column', table.id, column.id);
+    const edges = onDeclaredType(own, type);
+    for (const id of ownedSequenceIds(column))
+      edges.push(
+        dependency(addressAt('relation', id), own, identity === undefined ? 'auto' : 'internal'),
+      );
+    if ((defaultSql ?? generatedSql) === undefined || identity !== undefined) return edges;
+    const value = addressAt('default', table.id, column.defaultOid);
+    return [
+      ...edges,
+      dependency(value, own, generatedSql === undefined ? 'auto' : 'internal'),
+      ...onColumnsIn(
+        value,
+        table,
+        generatedSql === undefined ? [] : namesIn(generatedSql),
+        'normal',
+      ),
+      ...onTypes(value, [type, ...(column.defaultTypes ?? [])]),
+      ...onConfigurations(value, column.configurations),
+      ...onNamedRelations(value, defaultSql, table.namedRelations),
+    ];
+  });
+}

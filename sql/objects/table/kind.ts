@@ -1,0 +1,146 @@
+/** Tables and materialized views as catalog objects. */
+import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
+import type { ColumnDescriptor, IndexColumn, TableDescriptor } from '../../catalog/descriptors.ts';
+import { ownedSequenceIds, withOwnedSequences } from '../../catalog/descriptors.ts';
+import { typesOfPartitionKey } from '../../catalog/embedded-types.ts';
+import { usesColumn } from '../../catalog/index-parts.ts';
+import { isPartition } from '../../catalog/inheritance-tree.ts';
+import type { Inheritance } from '../../catalog/inheritance.ts';
+import { indexOfKey } from '../../catalog/partition-map.ts';
+import type { DescriptorKind, IdMap } from '../../ddl/object-kind.ts';
+import { referencesToAncestors, updateReferencedTables } from '../../schema/foreign-keys.ts';
+import { removeChildFromParent } from '../../schema/inheritance-links.ts';
+import { removeReplicaCount } from '../../schema/table-replicas.ts';
+import { descriptorOperations, requireFreeRelationPlace } from '../common-operations.ts';
+import { policyReferences, remapPolicies } from '../policy/kind.ts';
+import { ofTypeDefinition, onTypes } from '../references.ts';
+import { remapConfiguration, remapStoredSql, remapType, remapTypes, remapUses } from '../remap.ts';
+import { statisticsReferences } from '../statistics/kind.ts';
+import { remapTriggers, triggerReferences } from '../trigger/kind.ts';
+import { ruleReferences } from '../view/kind.ts';
+import { columnReferences } from './columns/kind.ts';
+import { constraintReferences } from './constraints/kind.ts';
+import { indexReferences } from './indexes/kind.ts';
+
+export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
+  ...descriptorOperations('table'),
+  checkMove: requireFreeRelationPlace,
+
+  references(table) {
+    const own = addressOf(table);
+    const { family, traits } = table;
+    const key = family?.key && indexOfKey(family.key);
+    const keyColumns =
+      key === undefined ? [] : table.columns.filter((each) => usesColumn(key, each));
+    const onParent = isPartition(table) ? 'auto' : 'normal';
+    return [
+      ...ofTypeDefinition(table),
+      ...(family?.parentIds ?? []).map((id) =>
+        dependency(own, addressAt('relation', id), onParent),
+      ),
+      ...keyColumns.map(({ id }) => dependency(addressAt('column', table.id, id), own, 'internal')),
+      ...onTypes(own, typesOfPartitionKey(table)),
+      ...(traits?.ofTypeId === undefined
+        ? []
+        : [dependency(own, addressAt('type', traits.ofTypeId))]),
+      ...columnReferences(table),
+      ...indexReferences(table),
+      ...constraintReferences(table),
+      ...triggerReferences(table),
+      ...policyReferences(table),
+      ...statisticsReferences(table),
+      ...ruleReferences(table),
+    ];
+  },
+
+  /** A foreign key to a partitioned table depends on all its partitions. */
+  *impliedDependencies(editor, table) {
+    return (yield* referencesToAncestors(editor, table)).map(({ from, key }) =>
+      dependency(addressAt('constraint', from.id, key.oid), addressOf(table)),
+    );
+  },
+
+  *drop(editor, table, isDropped) {
+    const stays = (id: number): boolean => !isDropped(addressAt('relation', id));
+    editor.requireNotInUse(table, 'DROP TABLE');
+    yield* editor.remove(table);
+    yield* removeReplicaCount(editor, table);
+    yield* editor.discard(table, [table.primary, ...table.indexes]);
+    const keys = table.foreignKeys.filter(({ referencedTableId }) => stays(referencedTableId));
+    yield* updateReferencedTables(editor, keys, { ...table, foreignKeys: [] });
+    for (const id of table.family?.parentIds.filter(stays) ?? [])
+      yield* removeChildFromParent(editor, id, table.id);
+  },
+
+  remap(table, ids) {
+    const { family, traits, rowSecurity, namedRelations } = table;
+    return {
+      ...table,
+      id: ids(table.id),
+      columns: table.columns.map((column) => remapColumn(column, ids)),
+      primary: remapKey(table.primary, ids),
+      indexes: table.indexes.map((index) => {
+        return { ...remapKey(index, ids), whereTypes: remapTypes(index.whereTypes, ids) };
+      }),
+      checks: table.checks.map((check) => ({ ...check, types: remapTypes(check.types, ids) })),
+      foreignKeys: table.foreignKeys.map((key) => ({
+        ...key,
+        referencedTableId: ids(key.referencedTableId),
+      })),
+      referencedBy: table.referencedBy && remapTableIds(table.referencedBy, ids),
+      family: family && remapInheritance(family, ids),
+      traits: traits && {
+        ...traits,
+        ofTypeId: traits.ofTypeId && ids(traits.ofTypeId),
+        materialized: remapStoredSql(traits.materialized, ids),
+      },
+      rowSecurity: rowSecurity && remapPolicies(rowSecurity, ids),
+      triggers: remapTriggers(table, ids),
+      namedRelations: namedRelations && remapUses(namedRelations, ids),
+    };
+  },
+};
+
+function remapColumn(column: ColumnDescriptor, ids: IdMap): ColumnDescriptor {
+  return {
+    ...withOwnedSequences(column, ownedSequenceIds(column).map(ids)),
+    type: remapType(column.type, ids),
+    defaultTypes: remapTypes(column.defaultTypes, ids),
+    configurations: column.configurations?.map((each) => remapConfiguration(each, ids)),
+  };
+}
+
+function remapKey<T extends { readonly columns: readonly IndexColumn[] }>(key: T, ids: IdMap): T {
+  const columns = key.columns.map(({ expression, collationId, ...column }) => ({
+    ...column,
+    collationId: collationId && ids(collationId),
+    expression: expression && {
+      ...expression,
+      type: remapType(expression.type, ids),
+      types: remapTypes(expression.types, ids),
+      configurations: expression.configurations?.map((each) => remapConfiguration(each, ids)),
+    },
+  }));
+  return { ...key, columns };
+}
+
+function remapTableIds<T extends { readonly tableId: number }>(all: readonly T[], ids: IdMap): T[] {
+  return all.map((each) => ({ ...each, tableId: ids(each.tableId) }));
+}
+
+function remapInheritance(
+  { key, parentIds, children, places }: Inheritance,
+  ids: IdMap,
+): Inheritance {
+  return {
+    key: key && remapKey(key, ids),
+    parentIds: parentIds.map(ids),
+    children: remapTableIds(children, ids),
+    places: places?.map((place) => ({
+      ...place,
+      parentId: ids(place.parentId),
+      key: remapKey(place.key, ids),
+      referrers: place.referrers && remapTableIds(place.referrers, ids),
+    })),
+  };
+}

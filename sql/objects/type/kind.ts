@@ -1,0 +1,98 @@
+/** User-defined types as catalog objects, and the row types and array types that come with other objects. */
+import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
+import type { TypeDescriptor } from '../../catalog/descriptors.ts';
+import { typeOf } from '../../catalog/descriptors.ts';
+import { typeOrArray } from '../../catalog/row-types.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
+import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { requireFreeTypeName } from '../../schema/user-types.ts';
+import { ENUM_ARRAY_OID_OFFSET, isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { descriptorOperations, noComment, noDependencies, nothing } from '../common-operations.ts';
+import { ofTypeDefinition, onDeclaredType, onNamedRelations, onTypes } from '../references.ts';
+import { remapDomain, remapFields, remapUses } from '../remap.ts';
+
+function describeType(editor: SchemaEditor, type: SqlType): string {
+  return `type ${editor.typeDisplayName(type)}`;
+}
+
+export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
+  ...descriptorOperations('type'),
+  describe: (editor, type) => describeType(editor, typeOf(type)),
+
+  references(type) {
+    const { id, domain, attributes = [], ranges, namedRelations } = type;
+    const own = addressOf(type);
+    const edges = [
+      ...ofTypeDefinition(type),
+      ...attributes.flatMap((each) => onDeclaredType(addressAt('column', id, each.id), each.type)),
+    ];
+    if (ranges?.multirange.oid === id)
+      edges.push(dependency(own, addressAt('type', ranges.range.oid), 'internal'));
+    if (domain === undefined) return edges;
+    const ofChecks = domain.checks.flatMap(({ oid, sql, types }) => {
+      const check = addressAt('constraint', id, oid);
+      return [
+        dependency(check, own, 'auto'),
+        ...onTypes(check, types),
+        ...onNamedRelations(check, sql, namedRelations),
+      ];
+    });
+    return [
+      ...edges,
+      ...onDeclaredType(own, domain.base),
+      ...onTypes(own, domain.defaultTypes),
+      ...onNamedRelations(own, domain.defaultSql, namedRelations),
+      ...ofChecks,
+    ];
+  },
+
+  /** The type of an extension has a fixed id, and does not record the OID of the extension. */
+  *impliedDependencies({ catalog }, type) {
+    return (isFixedOid(type.id) ? yield* catalog.extensions() : [])
+      .filter(({ name }) => TYPES_OF_EXTENSIONS.get(name) === type.id)
+      .map(({ oid }) => dependency(addressOf(type), addressAt('extension', oid), 'extension'));
+  },
+
+  *checkMove(editor, type, { schema, name }) {
+    if (schema === type.schema && (isFixedOid(type.id) || type.ranges !== undefined))
+      throw notSupported(`renaming type ${type.name} is not supported`);
+    yield* requireFreeTypeName(editor, schema, name);
+    if (type.attributes !== undefined) yield* editor.requireFreeName(schema, name);
+  },
+
+  remap(type, ids) {
+    const { domain, attributes, ranges, namedRelations } = type;
+    return {
+      ...type,
+      id: ids(type.id),
+      domain: domain && remapDomain(domain, ids),
+      attributes: attributes && remapFields(attributes, ids),
+      ranges: ranges && {
+        ...ranges,
+        range: { ...ranges.range, oid: ids(ranges.range.oid) },
+        multirange: { ...ranges.multirange, oid: ids(ranges.multirange.oid) },
+      },
+      namedRelations: namedRelations && remapUses(namedRelations, ids),
+    };
+  },
+};
+
+/** Returns the kind of a type that exists as long as a descriptor does. `oidOf` maps the descriptor's id to its OID. */
+function derivedTypeKind(oidOf: (id: number) => number): ObjectKind<SqlType> {
+  return {
+    *find(source, { id }) {
+      return typeOrArray(yield* source.descriptor(id), oidOf(id));
+    },
+    catalogAddress: ({ id }) => [CLASS.type, oidOf(id)],
+    describe: describeType,
+    impliedDependencies: noDependencies,
+    drop: nothing,
+    setComment: noComment,
+  };
+}
+
+export const ROW_TYPE_KIND = derivedTypeKind((id) => id);
+export const ARRAY_TYPE_KIND = derivedTypeKind((id) => ENUM_ARRAY_OID_OFFSET + id);
