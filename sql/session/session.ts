@@ -50,7 +50,7 @@ import type {
   UpcomingStatement,
 } from './session-api.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import type { SessionActivity } from './known-session.ts';
+import type { SessionActivity } from './activity/known-session.ts';
 import type { SequenceState } from './sequences/sequence-state.ts';
 import type { SessionTimer } from './session-env.ts';
 import type { Job, RunMode } from './run/job.ts';
@@ -70,7 +70,7 @@ import { recordJob, msSince } from './stats/record-statement.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
 import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
-import type { SessionState } from './session-state.ts';
+import type { SessionState } from './state/session-state.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 

@@ -3,7 +3,7 @@
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
 import type { TxnStatement } from '../../../src/base/kv/kv-client.ts';
-import type { CurrentUser } from '../session-user.ts';
+import type { CurrentUser } from '../state/session-user.ts';
 import type { ReadAdvisor } from '../../../src/base/kv/read-advisor.ts';
 
 /** Longer texts are cut, because the read set keeps the statement until the transaction ends. */

@@ -21,7 +21,7 @@ import { keyText } from '../../exec/constraints/constraint-details.ts';
 import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder, keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { SessionContext, PrivilegeContext, SessionWith } from '../session-context.ts';
+import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import type { BlockStatement } from './block-statement.ts';
 import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';

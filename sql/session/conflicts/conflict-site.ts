@@ -8,7 +8,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { BlockStatement } from './block-statement.ts';
-import type { SharedState } from '../shared-state.ts';
+import type { SharedState } from '../node/shared-state.ts';
 
 export function isSerializationFailure(error: unknown): error is SqlError {
   return error instanceof SqlError && error.sqlState === SQLSTATE.SERIALIZATION_FAILURE;

@@ -9,7 +9,7 @@
  * This happens once for each site, and the wait is bounded and never ends with an error.
  */
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { LruCache } from '../lru-cache.ts';
+import { LruCache } from '../node/lru-cache.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
 
 const SITES_MAX = 16_384;

@@ -19,7 +19,7 @@ import type { ConflictRecords } from '../stats/record-conflict.ts';
 import type { Fingerprint } from './fingerprints.ts';
 import type { RunningSession } from './first-runs.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { SharedState } from '../shared-state.ts';
+import type { SharedState } from '../node/shared-state.ts';
 
 /** Later statements of a block take no reservations, which bounds the texts that it keeps. */
 const STATEMENTS_MAX = 256;

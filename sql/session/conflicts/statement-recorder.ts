@@ -14,18 +14,18 @@ import { rowBytes } from '../../types/datum-size.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import { startOutsideBlock } from '../block-marks.ts';
+import { startOutsideBlock } from '../transaction/block-marks.ts';
 import type { LoggedStatement, StatementSource } from './block-log.ts';
 import { BlockLog, TOO_LARGE } from './block-log.ts';
 import { DrawnValues } from './drawn-values.ts';
 import { ReplayStopped } from './replay-failure.ts';
 import { Response } from './response.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
-import type { MessageTime } from '../message-time.ts';
+import type { MessageTime } from '../state/message-time.ts';
 import type { SequenceState } from '../sequences/sequence-state.ts';
-import type { SessionMemory } from '../session-memory.ts';
+import type { SessionMemory } from '../state/session-memory.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 /** Estimated memory of a logged statement and of a drawn value, without their contents. */
 const STATEMENT_BYTES = 400;

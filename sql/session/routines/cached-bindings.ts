@@ -19,9 +19,9 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { withNames } from '../run/binding.ts';
 import { inStages } from '../run/long-texts.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
-import type { SessionContext, SessionWith } from '../session-context.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
-import type { StatementNames } from '../table-lookup.ts';
+import type { SessionContext, SessionWith } from '../state/session-context.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import type { StatementNames } from '../catalog/table-lookup.ts';
 import { PlanDependencies } from '../run/plan-dependencies.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 

@@ -16,7 +16,7 @@ import { inStatement, outcomeOf } from '../../routines/statement.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { parsedText } from '../run/long-texts.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { planCacheable } from './cached-bindings.ts';
 import type { Caller } from './nested-statements.ts';
 import { runPlanned } from './nested-statements.ts';

@@ -20,7 +20,7 @@ import type { RowStream } from '../run/row-stream.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import type { Opening } from '../run/open-plan.ts';
 import type { BufferedInserts } from './buffered-inserts.ts';
 import { nameRemover } from '../../binder/named-oids.ts';

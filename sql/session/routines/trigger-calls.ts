@@ -20,7 +20,7 @@ import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { INT4, NAME, OID, TEXT, arrayOf } from '../../types/sql-type.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { bindCacheable, isBindingValid } from './cached-bindings.ts';
 
 const TEXTS = must(arrayOf(TEXT));

@@ -9,7 +9,7 @@ import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { Row } from '../../types/datum.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import {
   TriggerConditions,
   evaluateCondition,

@@ -2,9 +2,9 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
-import type { SessionContext, CatalogContext } from '../session-context.ts';
-import type { HistoricalCatalog } from '../table-lookup.ts';
-import { StatementNames } from '../table-lookup.ts';
+import type { SessionContext, CatalogContext } from '../state/session-context.ts';
+import type { HistoricalCatalog } from '../catalog/table-lookup.ts';
+import { StatementNames } from '../catalog/table-lookup.ts';
 import { fallBackToHistoricalSchema } from './historical-reads.ts';
 import { retryBinding } from '../../catalog/binding-retry.ts';
 

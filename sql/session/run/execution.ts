@@ -9,8 +9,8 @@ import type {
   CatalogContext,
   SessionWith,
   YieldContext,
-} from '../session-context.ts';
-import { openSystemRows } from '../system-rows.ts';
+} from '../state/session-context.ts';
+import { openSystemRows } from '../catalog/system-rows.ts';
 import type { Execution, HistoricalSource } from '../../plan/execution.ts';
 
 export type ExecutionContext = CatalogContext &

@@ -15,8 +15,8 @@ import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import type { SessionContext } from '../session-context.ts';
-import { openSystemRows } from '../system-rows.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { openSystemRows } from '../catalog/system-rows.ts';
 import type { AsOfSource } from './as-of-time.ts';
 import { asOfTimestamp } from './as-of-time.ts';
 

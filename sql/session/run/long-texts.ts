@@ -10,7 +10,7 @@ import { SLICE_MS } from '../../exec/time-slice.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parseInParts } from '../../parser/parse.ts';
 import { CACHED_LENGTH_MAX } from './statement-cache.ts';
-import type { SessionWith, YieldContext } from '../session-context.ts';
+import type { SessionWith, YieldContext } from '../state/session-context.ts';
 
 const LONG_LENGTH = 1024;
 

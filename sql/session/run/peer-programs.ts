@@ -17,14 +17,14 @@ import type {
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { ReceivedProgram, encodeResult, runProgram } from './row-program.ts';
-import { LruCache } from '../lru-cache.ts';
-import { NO_RELATED, NO_SESSION, leaderContext, programContext } from '../no-session.ts';
-import type { ProgramClock } from '../no-session.ts';
+import { LruCache } from '../node/lru-cache.ts';
+import { NO_RELATED, NO_SESSION, leaderContext, programContext } from '../evaluation/no-session.ts';
+import type { ProgramClock } from '../evaluation/no-session.ts';
 import { sourceOfKey } from './plan-cache.ts';
 import { PlannedRunner } from './planned-runner.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import { contextWithPath, programTriggers } from './program-triggers.ts';
-import type { SharedState } from '../shared-state.ts';
+import type { SharedState } from '../node/shared-state.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 
 /** Limits on concurrent background planning, and on how many plan keys are remembered as unplannable. */

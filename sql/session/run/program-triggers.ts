@@ -25,9 +25,9 @@ import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { LruCache } from '../lru-cache.ts';
-import type { ProgramClock } from '../no-session.ts';
-import { leaderContext, noSession, programContext } from '../no-session.ts';
+import { LruCache } from '../node/lru-cache.ts';
+import type { ProgramClock } from '../evaluation/no-session.ts';
+import { leaderContext, noSession, programContext } from '../evaluation/no-session.ts';
 import { bindCacheable, isBindingValid, isBuiltIn } from '../routines/cached-bindings.ts';
 import {
   TriggerConditions,
@@ -35,11 +35,11 @@ import {
   returnedRow,
   triggerActivation,
 } from '../routines/trigger-calls.ts';
-import type { SharedState } from '../shared-state.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { withNames } from './binding.ts';
 import { pathOfKey } from './plan-cache.ts';
-import { SessionState } from '../session-state.ts';
+import { SessionState } from '../state/session-state.ts';
 
 /** A row program does not yield, so its triggers may run only this many instructions together. */
 const INSTRUCTIONS_MAX = 500;

@@ -10,10 +10,10 @@ import type { RelatedTables } from '../../exec/constraints/referential-ports.ts'
 import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
-import { withCatalog } from '../table-lookup.ts';
+import { withCatalog } from '../catalog/table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
-import type { CatalogContext, SessionWith } from '../session-context.ts';
+import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 
 export function relatedTables(
   ctx: CatalogContext & SessionWith<'routines' | 'triggers' | 'shared.planner'>,

@@ -15,11 +15,11 @@ import { writeRow } from '../../exec/spill/datum-codec.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { decodeProgram } from '../../plan/fragments/fragment-codec.ts';
 import { openFragment } from '../../plan/fragments/open-fragment.ts';
-import { NO_SESSION, leaderContext } from '../no-session.ts';
-import type { SharedState } from '../shared-state.ts';
-import type { SessionContext } from '../session-context.ts';
+import { NO_SESSION, leaderContext } from '../evaluation/no-session.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { executionOf } from './execution.ts';
-import { SessionState } from '../session-state.ts';
+import { SessionState } from '../state/session-state.ts';
 
 /** Memory limit of a fragment. One that needs more produces too much intermediate data to be worth running here. */
 const WORK_MEM_BYTES = 8 << 20;

@@ -14,10 +14,10 @@ import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CatalogMark } from '../../catalog/txn-catalog.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
 import { cancellationOf } from '../../../src/base/cancellation.ts';
-import type { SessionWith } from '../session-context.ts';
+import type { SessionWith } from '../state/session-context.ts';
 
 const RESTARTS_MAX = 20;
 

@@ -9,11 +9,11 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { isSerializationFailure } from '../conflicts/conflict-site.ts';
 import { recordConflict } from '../stats/record-conflict.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SettingsMark } from '../settings/settings.ts';
-import type { BlockStart } from '../block-marks.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { BlockStart } from '../transaction/block-marks.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { ConflictRecords } from '../stats/record-conflict.ts';
 
 type RetryContext = Pick<

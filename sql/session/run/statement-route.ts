@@ -10,7 +10,7 @@ import type { Counters } from '../../../src/base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { UTF8 } from '../../types/text/encoding.ts';
-import type { SessionContext, PrivilegeContext, SessionWith } from '../session-context.ts';
+import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 
 export type RouteContext = SessionWith<
   'block' | 'roles' | 'routines' | 'settings' | 'temporary' | 'shared.leaderRuns'

@@ -15,10 +15,10 @@ import type {
 import { ProgramTxn, notInProgram, suspendForever } from '../../../src/base/kv/program-txn.ts';
 import type { Execution } from '../../plan/execution.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import { gatewayProgramContext } from '../no-session.ts';
+import { gatewayProgramContext } from '../evaluation/no-session.ts';
 import type { UpcomingStatement } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { executionOf } from './execution.ts';
 import { isReady } from './plan-cache.ts';
 import { rowRouteOf } from './statement-route.ts';

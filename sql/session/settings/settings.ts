@@ -14,13 +14,13 @@ import type { DistributionMode } from '../../plan/execution.ts';
 import { ALL_SETTINGS, REPORTED_SETTINGS, settingDefinition } from './setting-definitions.ts';
 import { durationMs, sizeBytes } from './setting-kinds.ts';
 import type { ClientTimeouts } from '../session-api.ts';
-import type { CurrentUser } from '../session-user.ts';
-import { SessionUser, USER_SETTINGS, isUserSetting } from '../session-user.ts';
+import type { CurrentUser } from '../state/session-user.ts';
+import { SessionUser, USER_SETTINGS, isUserSetting } from '../state/session-user.ts';
 import { HIDDEN_SETTINGS, SUPERUSER_SETTINGS } from './superuser-settings.ts';
 import { timeFormat } from './time-settings.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { parseSearchPath } from '../../parser/names/search-path.ts';
-import { SessionMemory } from '../session-memory.ts';
+import { SessionMemory } from '../state/session-memory.ts';
 
 type Values = ReadonlyMap<string, string>;
 

@@ -6,8 +6,8 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TransactionModes } from '../../parser/ast/ast-statement.ts';
-import type { SessionContext } from '../session-context.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 const MODES = ['transaction_isolation', 'transaction_read_only', 'transaction_deferrable'];
 

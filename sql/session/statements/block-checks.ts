@@ -1,8 +1,8 @@
 /** Checks for statements that run only inside a transaction block, or only outside one. */
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 /**
  * Returns the explicit transaction block, or the transaction of the running routine. Otherwise fails with 25P01, naming

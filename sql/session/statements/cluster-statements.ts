@@ -11,7 +11,7 @@ import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { requireSuperuser } from './privilege-checks.ts';
-import type { PrivilegeContext, SessionWith } from '../session-context.ts';
+import type { PrivilegeContext, SessionWith } from '../state/session-context.ts';
 
 export const NODE_COLUMNS: readonly ResultColumn[] = [
   { name: 'node_id', type: INT4, tableId: 0, columnNumber: 0 },

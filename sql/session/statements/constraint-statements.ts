@@ -10,8 +10,8 @@ import type { SetConstraints } from '../../parser/ast/ast-statement.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
-import { systemCatalog } from '../system-rows.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { systemCatalog } from '../catalog/system-rows.ts';
 
 export function* setConstraints(
   ctx: SessionContext,

@@ -36,12 +36,12 @@ import type {
   CatalogContext,
   SessionWith,
   YieldContext,
-} from '../session-context.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
+} from '../state/session-context.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from '../run/job.ts';
-import { withCatalog, findRelation, findTable, sequenceNames } from '../table-lookup.ts';
+import { withCatalog, findRelation, findTable, sequenceNames } from '../catalog/table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/embedded-types.ts';
 import { relatedTables } from '../run/related-tables.ts';
 import type { Member } from '../../catalog/inheritance-tree.ts';

@@ -14,7 +14,7 @@ import { microsOf } from '../session-env.ts';
 import type { Opened } from '../run/planned-runner.ts';
 import { Portal } from '../run/portal.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
-import type { SessionContext, SessionWith, YieldContext } from '../session-context.ts';
+import type { SessionContext, SessionWith, YieldContext } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';

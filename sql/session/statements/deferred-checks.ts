@@ -4,11 +4,11 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { execPorts, lockOptions } from '../run/execution.ts';
-import type { SessionContext } from '../session-context.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { restarting } from '../run/statement-restart.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
-import { sequenceNames } from '../table-lookup.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { sequenceNames } from '../catalog/table-lookup.ts';
 
 export function* checkDeferred(
   ctx: SessionContext,

@@ -20,7 +20,7 @@ import { plannedOf } from '../../parser/planned-statement.ts';
 import { sourceOf } from '../run/planned-runner.ts';
 import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { textColumn } from './setting-statements.ts';
 import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';

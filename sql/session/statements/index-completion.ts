@@ -12,8 +12,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { fillIndex } from '../../exec/indexes/index-filler.ts';
 import type { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { execPorts } from '../run/execution.ts';
-import type { SessionContext, SessionWith } from '../session-context.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
+import type { SessionContext, SessionWith } from '../state/session-context.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 

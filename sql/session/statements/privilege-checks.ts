@@ -13,7 +13,7 @@ import { functionOf } from '../../catalog/system/function-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { PrivilegeContext, SessionWith } from '../session-context.ts';
+import type { PrivilegeContext, SessionWith } from '../state/session-context.ts';
 
 /** Returns the user's privileges, or undefined for a superuser. */
 function nonSuperuserPrivileges({ settings, roles }: PrivilegeContext): RolePrivileges | undefined {

@@ -36,12 +36,12 @@ import type {
   CatalogContext,
   PrivilegeContext,
   SessionWith,
-} from '../session-context.ts';
+} from '../state/session-context.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 import type { AlterTable, ShowRanges } from '../../parser/ast/ast-schema.ts';
 import type { Job } from '../run/job.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
-import { findTable } from '../table-lookup.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import { findTable } from '../catalog/table-lookup.ts';
 import { requireOwner, requireSuperuser } from './privilege-checks.ts';
 
 export const RANGE_COLUMNS: readonly ResultColumn[] = [

@@ -3,7 +3,7 @@ import type { Job, RunMode } from '../run/job.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 
 export interface Runner {

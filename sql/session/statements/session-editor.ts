@@ -14,9 +14,9 @@ import { parseTimestamptz } from '../../types/datetime/temporal-parse.ts';
 import { checkBody } from '../routines/routine-statements.ts';
 import { execPorts, schemaLockOptions } from '../run/execution.ts';
 import type { Job } from '../run/job.ts';
-import type { SessionContext } from '../session-context.ts';
-import { SessionEvalContext } from '../session-eval-context.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { settingOf } from './setting-statements.ts';
 

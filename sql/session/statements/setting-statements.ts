@@ -12,9 +12,9 @@ import type {
 import { TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionContext } from '../session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import { settingDefinition } from '../settings/setting-definitions.ts';
-import { isUserSetting } from '../session-user.ts';
+import { isUserSetting } from '../state/session-user.ts';
 import { timeZoneValue } from '../settings/time-settings.ts';
 import { isTransactionMode, setMode } from '../settings/transaction-modes.ts';
 import { denied } from '../../catalog/roles/denials.ts';

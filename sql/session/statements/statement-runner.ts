@@ -5,7 +5,7 @@ import { PlannedRunner } from '../run/planned-runner.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
 import { hasTypeDefinition } from '../../types/enumeration.ts';
 import type { PreparedDescription } from '../session-api.ts';
-import type { SessionContext, SessionWith } from '../session-context.ts';
+import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { statementKind } from './statement-kinds.ts';
 import type { Runner } from './runner.ts';

@@ -13,8 +13,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
 import { requireLockPrivilege } from './privilege-checks.ts';
-import type { SessionContext, CatalogContext } from '../session-context.ts';
-import { findTable } from '../table-lookup.ts';
+import type { SessionContext, CatalogContext } from '../state/session-context.ts';
+import { findTable } from '../catalog/table-lookup.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { childIdsOf } from '../../catalog/inheritance-tree.ts';
 

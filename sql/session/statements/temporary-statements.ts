@@ -2,8 +2,8 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { dropObjects } from '../../schema/drop-objects.ts';
-import type { SessionContext } from '../session-context.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { makeEditor } from './session-editor.ts';
 
 /**

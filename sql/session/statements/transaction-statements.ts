@@ -19,14 +19,14 @@ import type {
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';
-import type { SessionContext, SessionWith } from '../session-context.ts';
+import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { changeSetting, joinMessage } from './setting-statements.ts';
-import type { TransactionBlock } from '../transaction-block.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { findSnapshot } from '../exported-snapshots.ts';
+import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 
 type RollbackContext = Pick<SessionContext, 'block' | 'leaveBlock' | 'portals' | 'settings'>;

@@ -3,7 +3,7 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { microsOf } from '../session-env.ts';
 import type { ConflictStatsEntry } from './conflict-stats.ts';
 import { CONFLICT_EVENTS, addEntry } from './conflict-stats.ts';
-import type { SessionWith } from '../session-context.ts';
+import type { SessionWith } from '../state/session-context.ts';
 
 /** `isSeen` returns whether the current user may see the statements of a role. */
 export async function conflictStatsRows(

@@ -2,7 +2,7 @@
 import type { BlockStatement } from '../conflicts/block-statement.ts';
 import { cachedTable, conflictTableId, readerOf } from '../conflicts/conflict-site.ts';
 import type { ConflictEvent } from './conflict-stats.ts';
-import type { SharedState } from '../shared-state.ts';
+import type { SharedState } from '../node/shared-state.ts';
 
 export type ConflictRecords = Pick<
   SharedState,

@@ -5,7 +5,7 @@
 import type { Portal } from '../run/portal.ts';
 import type { Job } from '../run/job.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
-import type { SessionWith } from '../session-context.ts';
+import type { SessionWith } from '../state/session-context.ts';
 
 interface Spent {
   readonly ms: number;

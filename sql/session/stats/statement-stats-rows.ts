@@ -12,7 +12,7 @@ import type {
   NodeStatementStats,
 } from './statement-stats.ts';
 import { addTo, keyOf } from './statement-stats.ts';
-import type { SessionWith } from '../session-context.ts';
+import type { SessionWith } from '../state/session-context.ts';
 
 const ZEROS: Readonly<Record<string, Datum>> = { int8: 0n, float8: 0, numeric: DECIMAL_ZERO };
 const UNTRACKED_ZEROS: SystemRow = Object.fromEntries(

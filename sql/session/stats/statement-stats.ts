@@ -5,7 +5,7 @@
  */
 import { md5Hex } from '../../functions/crypto/md5.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
-import { LruCache } from '../lru-cache.ts';
+import { LruCache } from '../node/lru-cache.ts';
 import type { SessionEnv } from '../session-env.ts';
 
 const ENTRIES_MAX = 5000;

@@ -6,7 +6,7 @@ import { nodeId } from '../../base/ids.ts';
 import type { HttpAnswer } from '../../base/env/http.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import { TransportError } from '../../../cluster/transport/transport.ts';
-import type { SqlInspector } from '../../../sql/session/sql-inspector.ts';
+import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
 import type { About } from './api.ts';
 import { LISTED_MAX } from './bounds.ts';
 import type { Call, Caller } from './calls.ts';

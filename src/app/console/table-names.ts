@@ -3,7 +3,7 @@
  * name is read from the catalog in the background, and appears in a later snapshot.
  */
 import type { Env } from '../../base/env/env.ts';
-import type { SqlInspector } from '../../../sql/session/sql-inspector.ts';
+import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
 import { RANGES_MAX } from './bounds.ts';
 
 const READ_TOGETHER_MAX = 100;

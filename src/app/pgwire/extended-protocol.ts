@@ -22,7 +22,7 @@ import type { FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';
 import type { BindMessage, PipelinePorts } from './pipelined-statements.ts';
 import { PipelinedStatements } from './pipelined-statements.ts';
 import type { WireSink } from './wire-sink.ts';
-import { isCatalogWait, readCatalog } from '../../../sql/session/reading-values.ts';
+import { isCatalogWait, readCatalog } from '../../../sql/session/evaluation/reading-values.ts';
 import type { ReadContext } from '../../../sql/types/format-context.ts';
 
 type ExtendedMessage = Extract<

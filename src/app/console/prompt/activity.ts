@@ -6,7 +6,7 @@
 import type { Key } from '../../../base/span.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { nodeOfProcess } from '../../pgwire/process-ids.ts';
-import type { SqlInspector } from '../../../../sql/session/sql-inspector.ts';
+import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
 import type { Activity, RangeLoad, RunningStatement, SlowStatement } from '../api.ts';
 import { LISTED_MAX } from '../bounds.ts';
 import type { PromptClient } from './prompt-client.ts';

@@ -1,0 +1,179 @@
+/**
+ * Lists and signals sessions across the cluster. Each node reports its own sessions to its peers, and cancels or
+ * terminates them on request. A node that does not respond in time appears to have no sessions.
+ */
+import type { NodeId } from '../../../src/base/ids.ts';
+import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
+import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
+import type { BackendSignal } from '../../functions/eval-context.ts';
+import type { FirstRunsQuestion } from '../conflicts/first-runs.ts';
+import type { LearnedQuestion } from '../conflicts/learned-reads.ts';
+import type { NumbersQuestion, UnusedQuestion } from '../sequences/sequence-questions.ts';
+import type { ReleaseQuestion, ReserveQuestion } from '../sequences/sequence-reserves.ts';
+import type { SessionEncryption } from '../session-api.ts';
+import type { KnownSession, SessionActivity } from './known-session.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { StatementStatsFilter } from '../stats/statement-stats.ts';
+
+/** A session as reported by its node. */
+export interface ReportedSession extends SessionActivity {
+  readonly pid: number;
+  /** OID of the session's database. Omitted by nodes whose version supports only the first database. */
+  readonly database?: number;
+  readonly user: string;
+  readonly remote: string | undefined;
+  readonly encryption: SessionEncryption | undefined;
+  readonly role: number;
+  /** The ids under which the session's locks appear in lock queues. */
+  readonly lockIds: readonly string[];
+}
+
+export interface NodeView {
+  readonly sessions: readonly ReportedSession[];
+  /** Lock queues with waiters, in the ranges that the node leads. */
+  readonly queues: readonly LockQueue[];
+}
+
+interface SignalRequest {
+  readonly pid: number;
+  readonly signal: BackendSignal;
+  /** OID of the role that sends the signal. */
+  readonly role: number;
+  readonly isSuperuser: boolean;
+}
+
+type Question =
+  | ReserveQuestion
+  | ReleaseQuestion
+  | NumbersQuestion
+  | UnusedQuestion
+  | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
+  | LearnedQuestion
+  | FirstRunsQuestion
+  | { readonly kind: 'reset statements'; readonly place: StatementStatsFilter }
+  | ({ readonly kind: 'signal' } & SignalRequest);
+
+export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
+
+/**
+ * Answers a peer's request for this node's sessions, statistics or sequence values, or to signal a session.
+ */
+export function answerPeer(shared: SharedState, question: unknown): unknown {
+  const asked = question as Question;
+  switch (asked.kind) {
+    case 'sessions':
+      return localNodeView(shared);
+    case 'statements':
+      return shared.statementCounts.all();
+    case 'reset statements':
+      shared.statementCounts.reset(asked.place);
+      return true;
+    case 'conflicts':
+      return shared.conflictCounts.all();
+    case 'reset conflicts':
+      shared.conflictCounts.reset();
+      return true;
+    case 'reserve':
+      return shared.reserves.answer(asked);
+    case 'release reserves':
+      return shared.reserves.releaseAll();
+    case 'numbers':
+      return shared.databases.stateOf(asked.database).sequences.answerNumbers(asked);
+    case 'unused numbers':
+      return shared.databases.stateOf(asked.database).sequences.answerUnused(asked);
+    case 'read sites':
+      shared.learnedReads.merge(asked.sites);
+      return true;
+    case 'first runs':
+      shared.firstRuns.merge(asked);
+      return true;
+    case 'signal':
+      return signalHere(shared, asked);
+  }
+}
+
+function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): NodeView {
+  const txnIds = kv.txnIds();
+  const here = Array.from(
+    sessions,
+    ([
+      pid,
+      { database, user, remote, encryption, role, activity, lockOwners },
+    ]): ReportedSession => {
+      const seen = activity();
+      const ids = lockOwners().flatMap((owner) => txnIds.get(owner) ?? []);
+      const own = seen.transaction === undefined ? [] : [seen.transaction.id];
+      return {
+        pid,
+        database,
+        user,
+        remote,
+        encryption,
+        role: role().oid,
+        ...seen,
+        lockIds: [...new Set([...own, ...ids])],
+      };
+    },
+  );
+  return { sessions: here, queues: kv.lockQueues() };
+}
+
+/** Returns the sessions and lock queues of this node and of every peer that responds in time. */
+export async function allNodes(
+  shared: Pick<SharedState, 'kv' | 'sessions'>,
+): Promise<readonly NodeView[]> {
+  const question: Question = { kind: 'sessions' };
+  const others = (await shared.kv.askPeers(question)) as readonly NodeView[];
+  return [localNodeView(shared), ...others];
+}
+
+/** Returns the sessions of one node, or undefined if it does not respond in time. */
+export async function sessionsOfNode(
+  shared: Pick<SharedState, 'kv' | 'sessions'>,
+  node: NodeId,
+): Promise<readonly ReportedSession[] | undefined> {
+  if (node === shared.kv.nodeId) return localNodeView(shared).sessions;
+  const question: Question = { kind: 'sessions' };
+  const [view] = (await shared.kv.askPeers(question, node)) as readonly NodeView[];
+  return view?.sessions;
+}
+
+/**
+ * Signals a session on this node. Only a superuser may signal a superuser's session. Other sessions may also be
+ * signaled with the privileges of their role or of `pg_signal_backend`.
+ */
+export function signalHere(
+  { sessions, catalogCache }: Pick<SharedState, 'catalogCache' | 'sessions'>,
+  request: SignalRequest,
+): SignalResult {
+  const target = sessions.get(request.pid);
+  if (target === undefined) return 'nobody';
+  if (!request.isSuperuser) {
+    const { oid, isSuperuser } = target.role();
+    if (isSuperuser) return 'superuser';
+    const known = catalogCache.byId(ROLES_ID);
+    const privileges = privilegesOfRole(
+      known?.kind === 'roles' ? known : INITIAL_ROLES,
+      request.role,
+    );
+    if (!privileges.hasPrivilegesOf(oid) && !privileges.hasPrivilegesOf(SIGNAL_BACKEND))
+      return 'refused';
+  }
+  deliver(target, request.signal);
+  return 'sent';
+}
+
+function deliver(target: KnownSession, signal: BackendSignal): void {
+  if (signal === 'cancel') target.cancel();
+  else target.terminate();
+}
+
+export async function signalElsewhere(
+  { kv }: Pick<SharedState, 'kv'>,
+  request: SignalRequest,
+): Promise<SignalResult> {
+  const question: Question = { kind: 'signal', ...request };
+  const answers = (await kv.askPeers(question)) as readonly SignalResult[];
+  return answers.find((answer) => answer !== 'nobody') ?? 'nobody';
+}

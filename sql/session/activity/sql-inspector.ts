@@ -1,0 +1,97 @@
+/**
+ * Gives monitoring tools, such as the console, table names and lock waits without a session. It checks no privileges,
+ * so the caller must.
+ */
+import type { Key } from '../../../src/base/span.ts';
+import { spanContains } from '../../../src/base/span.ts';
+import { run } from '../../../src/base/steps.ts';
+import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { LockParty } from '../../../src/base/kv/lock-queue.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
+import { newestAnywhere } from '../../catalog/txn-catalog.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
+import { DEFAULT_FORMAT } from '../../types/format-context.ts';
+import type { NodeDatabases } from '../node/node-databases.ts';
+import { allNodes } from './peer-sessions.ts';
+import { formatRangeKey } from '../statements/range-statements.ts';
+
+/** A lock that has waiters. `holders` and `waiters` are session process ids. */
+export interface Wait {
+  readonly key: Key;
+  readonly isOfTable: boolean;
+  readonly holders: readonly number[];
+  readonly waiters: readonly number[];
+}
+
+export interface KeyDescription {
+  readonly table: string;
+  /** The primary key values, such as `(7, north)`. Empty if the key is not that of a row. */
+  readonly row: string;
+}
+
+export class SqlInspector {
+  readonly #databases: NodeDatabases;
+
+  constructor(databases: NodeDatabases) {
+    this.#databases = databases;
+  }
+
+  /** Returns the table's name if this node has it cached. */
+  tableName(id: number): string | undefined {
+    return this.#databases.byId(id)?.name;
+  }
+
+  async readTableName(id: number, signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#descriptor(id, signal))?.name;
+  }
+
+  /** Returns the lock waits on all nodes that respond in time. */
+  async waits(): Promise<readonly Wait[]> {
+    const nodes = await allNodes(this.#databases.first);
+    const sessions = nodes.flatMap((node) => node.sessions);
+    const pids = new Map(sessions.flatMap(({ pid, lockIds }) => lockIds.map((id) => [id, pid])));
+    const pidsOf = (parties: readonly LockParty[]): readonly number[] =>
+      parties.flatMap(({ id }) => pids.get(id) ?? []);
+    return nodes
+      .flatMap((node) => node.queues)
+      .map(({ key, isOfTable, holders, waiting }) => {
+        return { key, isOfTable, holders: pidsOf(holders), waiters: pidsOf(waiting) };
+      });
+  }
+
+  /**
+   * Describes keys by table name and primary key. A table whose descriptor cannot be read before `signal` aborts is
+   * shown by its id.
+   */
+  async describeKeys(
+    keys: readonly Key[],
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<Key, KeyDescription>> {
+    const ids = [...new Set(keys.flatMap((key) => tableIdOf(key) ?? []))];
+    const found = await Promise.all(ids.map((id) => this.#descriptor(id, signal)));
+    const tables = new Map(ids.map((id, i) => [id, found[i]]));
+    return new Map(keys.map((key) => [key, describeKey(key, tables.get(tableIdOf(key) ?? 0))]));
+  }
+
+  async #descriptor(id: number, signal: AbortSignal): Promise<Descriptor | undefined> {
+    const known = this.#databases.byId(id);
+    if (known !== undefined || signal.aborted || !Number.isSafeInteger(id)) return known;
+    try {
+      return (await run(newestAnywhere(this.#databases.first.kv, id, signal)))?.descriptor;
+    } catch (error) {
+      if (error instanceof KvError || error === signal.reason) return undefined;
+      throw error;
+    }
+  }
+}
+
+function describeKey(key: Key, table: Descriptor | undefined): KeyDescription {
+  const id = tableIdOf(key);
+  if (id === undefined)
+    return { table: spanContains(ADVISORY_LOCKS_SPAN, key) ? 'advisory lock' : 'system', row: '' };
+  if (table?.kind !== 'table') return { table: table?.name ?? `table ${id}`, row: '' };
+  const { prefix } = codecOf(table);
+  const isRow = indexPrefixOf(key) === prefix && key.length > prefix.length;
+  return { table: table.name, row: isRow ? formatRangeKey(DEFAULT_FORMAT, key, table) : '' };
+}

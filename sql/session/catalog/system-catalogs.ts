@@ -1,0 +1,86 @@
+/**
+ * A node caches the last few versions of each database's catalog in full, for the system tables. Each statement makes
+ * one read to find out which version its snapshot sees.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Counters } from '../../../src/base/counters.ts';
+import type { LongWork } from '../../../src/base/long-work.ts';
+import type { SystemTables } from '../../introspection/system-catalog.ts';
+import { LatestTables, SystemCatalog } from '../../introspection/system-catalog.ts';
+import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import { LruCache } from '../node/lru-cache.ts';
+import type { CatalogCache } from '../../catalog/catalog-cache.ts';
+import type { CatalogState, StatePorts } from './catalog-state.ts';
+import { readState } from './catalog-state.ts';
+import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+
+/** Number of catalog versions cached: the newest, and older ones that transactions with older snapshots still see. */
+const STATES_MAX = 3;
+
+interface Version {
+  readonly name: string;
+  readonly state: CatalogState;
+  readonly found: SystemCatalog;
+}
+
+/** A node's cache of one database's catalog: the most recent versions. Each is derived from an earlier one. */
+export class SystemCatalogs {
+  readonly #ports: StatePorts;
+  readonly #tables: LatestTables;
+  readonly #shared = new LruCache<string, Version>(STATES_MAX);
+  /** Private catalog states, for transactions that have changed the schema and for sessions with temporary objects. */
+  readonly #private = new WeakMap<TxnCatalog | TemporaryStore, Version>();
+  #latest: CatalogState | undefined;
+
+  /** `tables` is shared by the whole node, and has the rows that are the same in all databases. */
+  constructor(work: LongWork, tables: SystemTables, cache: CatalogCache, counters: Counters) {
+    this.#tables = new LatestTables(tables);
+    this.#ports = {
+      work,
+      cache,
+      counters,
+      onReplaced: (bytes) => this.#tables.noteReplaced(bytes),
+    };
+  }
+
+  *seenBy(catalog: TxnCatalog): Steps<SystemCatalog> {
+    const stored = yield* catalog.withoutReadSet(catalog.version());
+    const name = `${stored} ${this.#ports.cache.statisticsVersion}`;
+    // A state with uncommitted changes must not be cached under its version. Other changes may commit before this
+    // transaction does, and that version would then include them too.
+    const { hasChanged, temporary } = catalog;
+    const owner = hasChanged ? catalog : temporary?.isInUse === true ? temporary : undefined;
+    if (owner !== undefined)
+      return yield* this.#privateTo(owner, catalog, `${name} ${temporary?.version}`);
+    const known = this.#shared.get(name);
+    if (known !== undefined) {
+      // A state that is known to hold at a later snapshot stays usable after older row versions are collected.
+      if (known.state.schema === this.#latest?.schema)
+        this.#latest = { ...known.state, view: catalog.view };
+      return known.found;
+    }
+    const read = yield* this.#read(catalog, name, this.#latest);
+    // Another session may have cached the same version during the read.
+    const version = this.#shared.get(name) ?? read;
+    this.#shared.set(name, version);
+    return version.found;
+  }
+
+  *#privateTo(
+    owner: TxnCatalog | TemporaryStore,
+    catalog: TxnCatalog,
+    name: string,
+  ): Steps<SystemCatalog> {
+    const known = this.#private.get(owner);
+    if (known?.name === name) return known.found;
+    const version = yield* this.#read(catalog, name, known?.state ?? this.#latest);
+    this.#private.set(owner, version);
+    return version.found;
+  }
+
+  *#read(catalog: TxnCatalog, name: string, from: CatalogState | undefined): Steps<Version> {
+    const state = yield* readState(this.#ports, catalog, from);
+    this.#latest = state;
+    return { name, state, found: new SystemCatalog(state.schema, this.#tables) };
+  }
+}

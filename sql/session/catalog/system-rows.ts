@@ -1,0 +1,65 @@
+/** Serves the rows of system tables to a session, from the version of the catalog that it sees. */
+import { must } from '../../../src/base/assert.ts';
+import { run } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { KvCursor, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { SortedRows } from '../../introspection/sorted-rows.ts';
+import type { SystemCatalog } from '../../introspection/system-catalog.ts';
+import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { RowSource } from '../../exec/operators/scan-operators.ts';
+import { withCatalog, withNewestCatalog } from './table-lookup.ts';
+import type { CatalogContext, SessionWith } from '../state/session-context.ts';
+
+const PG_STATISTIC = 2619;
+const NO_ROWS = new SortedRows([]);
+
+export function* systemCatalog(
+  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+): Steps<SystemCatalog> {
+  return yield* withCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
+}
+
+/** Returns the current system catalog, even in a historical transaction. */
+export function newestSystemCatalog(
+  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+): Steps<SystemCatalog> {
+  return withNewestCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
+}
+
+/**
+ * Returns a source of system table rows for one statement. The catalog is read when the first row is requested. `then`
+ * selects a historical catalog.
+ */
+export function openSystemRows(
+  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+  then?: TxnCatalog,
+): RowSource {
+  const find = (): MaybePromise<SystemCatalog> =>
+    run(then === undefined ? systemCatalog(ctx) : ctx.shared.systemCatalogs.seenBy(then));
+  let catalog: MaybePromise<SystemCatalog> | undefined;
+  const use = <T>(
+    table: TableFence | undefined,
+    read: (rows: SortedRows) => MaybePromise<T>,
+  ): MaybePromise<T> => {
+    const { tableId } = must(table, 'the system table does not exist');
+    // Historical statistics contain column values that current privileges cannot protect, so only superusers see them.
+    const isPast = then !== undefined || ctx.block?.asOf !== undefined;
+    if (isPast && tableId === PG_STATISTIC && ctx.clientPrivileges !== undefined)
+      return read(NO_ROWS);
+    const rows = thenMaybe((catalog ??= find()), (found) => found.rows(tableId));
+    return thenMaybe(rows, read);
+  };
+  return {
+    get: (key, table) => use(table, (rows) => rows.get(key)),
+    getMany: (keys, table) => use(table, (rows) => keys.map((key) => rows.get(key))),
+    scan: (span, table, options) => {
+      let cursor: KvCursor | undefined;
+      return {
+        next: () => use(table, (rows) => (cursor ??= rows.scan(span, options)).next()),
+        close: () => cursor?.close(),
+      };
+    },
+  };
+}

@@ -1,0 +1,422 @@
+/**
+ * What SQL functions can ask of the session: clocks, names, settings and sequences. A context is created or reset at
+ * the start of each statement. Anything expensive is looked up on first use.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { CatalogObjectNames } from '../../introspection/object-names.ts';
+import { EvaluationWait, evaluationRecord, once } from '../../exec/evaluation-wait.ts';
+import type {
+  AdvisoryHooks,
+  BackendSignal,
+  CtidHooks,
+  EvalContext,
+  NamedTable,
+  NotificationHooks,
+  SequenceHooks,
+  Offloader,
+} from '../../functions/eval-context.ts';
+import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
+import type {
+  DateOrder,
+  DateStyle,
+  FormatContext,
+  IntervalStyle,
+} from '../../types/format-context.ts';
+import type { TimeZone } from '../../types/zones/time-zone.ts';
+import { signalBackend } from '../activity/backend-signals.ts';
+import { LruCache } from '../node/lru-cache.ts';
+import type { Addresses } from '../../functions/system/socket-address.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { serverRows } from '../activity/live-rows.ts';
+import { LockView } from '../activity/lock-view.ts';
+import { allNodes } from '../activity/peer-sessions.ts';
+import type { SessionEnv } from '../session-env.ts';
+import { microsOf } from '../session-env.ts';
+import { SERVER_VERSION } from '../settings/setting-definitions.ts';
+import { changeSetting } from '../statements/setting-statements.ts';
+import { newestSystemCatalog, systemCatalog } from '../catalog/system-rows.ts';
+import { isCurrentDatabase, withCatalog } from '../catalog/table-lookup.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { bytesIn } from '../../catalog/temporary/temporary-rows.ts';
+import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import type { RoutineCall } from '../../catalog/routines.ts';
+import type { QueryingWork } from '../../functions/eval-context.ts';
+import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
+import { areIdentical } from '../../types/identity.ts';
+import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import { exportSnapshot } from '../transaction/exported-snapshots.ts';
+
+const COMPUTED_MAX = 1000;
+/** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
+const SLEEP_MAX_MS = 2 ** 31 - 1;
+
+export const VERSION_TEXT =
+  `PostgreSQL ${SERVER_VERSION.split(' ')[0] ?? ''} (Quorate 0.1) on node, ` +
+  'strictly serializable, 64-bit';
+
+export class SessionEvalContext implements EvalContext {
+  readonly timeZone: TimeZone;
+  readonly dateStyle: DateStyle;
+  readonly dateOrder: DateOrder;
+  readonly intervalStyle: IntervalStyle;
+  readonly extraFloatDigits: number;
+  readonly byteaOutput: 'hex' | 'escape';
+  readonly versionText = VERSION_TEXT;
+  readonly offloader: Offloader | undefined;
+  /** The view of the data that the statement reads, if it is not the transaction's current state. */
+  reads: KvReads | undefined;
+  readonly #ctx: SessionContext;
+  readonly #env: SessionEnv;
+  /** The role that began the statement, or undefined for a superuser. A referential action does not change it. */
+  #userOid: number | undefined;
+  #statementMs = 0;
+  #transactionMs = 0;
+  #transactionMicros: bigint | undefined;
+  #hasSlept = false;
+  /** Whether each schema that this statement has asked about exists. */
+  #schemas: Map<string, boolean> | undefined;
+  /** Sizes of spans in bytes, by start key. */
+  #sizes: Map<Key, number> | undefined;
+  /** Cached results of the set-returning system functions, by function name and arguments. */
+  #serverRows: Map<string, readonly ArrayValue[]> | undefined;
+  /** Cached results of `inSteps`. `COMPUTED_MAX` is meant to be large enough for all calls in one expression. */
+  #computed: LruCache<string, string> | undefined;
+  /** The last result of each invariant call of the statement. */
+  #invariantCalls: WeakMap<RoutineCall, { readonly args: Row; readonly result: Datum }> | undefined;
+  #locks: LockView | undefined;
+  #objectNames: CatalogObjectNames | undefined;
+
+  constructor(ctx: SessionContext) {
+    const format: FormatContext = ctx.settings.config.format;
+    this.timeZone = format.timeZone;
+    this.dateStyle = format.dateStyle;
+    this.dateOrder = format.dateOrder;
+    this.intervalStyle = format.intervalStyle;
+    this.extraFloatDigits = format.extraFloatDigits;
+    this.byteaOutput = format.byteaOutput;
+    this.offloader = ctx.offloader;
+    this.#ctx = ctx;
+    this.#env = ctx.shared.env;
+    this.beginStatement();
+  }
+
+  /** Resets the per-statement state, so that the context can be reused for the next statement. */
+  beginStatement(): void {
+    const { block, time, settings } = this.#ctx;
+    const { user } = settings.config;
+    this.#userOid = user.isSuperuser ? undefined : user.oid;
+    this.#statementMs = time.statementMs;
+    this.#transactionMs = block?.startMs ?? time.transactionMs;
+    this.#transactionMicros = undefined;
+    this.#hasSlept = false;
+    this.#schemas = undefined;
+    this.#sizes = undefined;
+    this.#serverRows = undefined;
+    this.#objectNames = undefined;
+    this.#locks = undefined;
+    this.#computed = undefined;
+    this.#invariantCalls = undefined;
+  }
+
+  get statementMicros(): bigint {
+    return microsOf(this.#statementMs);
+  }
+
+  get serverStartMicros(): bigint {
+    return microsOf(this.#ctx.shared.startedMs);
+  }
+
+  get transactionMicros(): bigint {
+    this.#transactionMicros ??= microsOf(this.#transactionMs);
+    return this.#transactionMicros;
+  }
+
+  followerReadMicros(): bigint {
+    return this.#ctx.followerReadMicros();
+  }
+
+  clockMicros(): bigint {
+    return microsOf(this.#draw('clock', () => this.#env.clock.wallMs()));
+  }
+
+  random(): number {
+    const { recorder, random: seeded } = this.#ctx;
+    // An extra evaluation would skip numbers of the sequence that `setseed` has fixed.
+    if (seeded !== undefined) return recorder.draw('random', () => seeded.next());
+    return this.#draw('random', () => this.#env.random.next());
+  }
+
+  /** Draws a value that is discarded if the expression is evaluated again. */
+  #draw<T>(source: string, fresh: () => T, bytes?: number): T {
+    const { recorder } = this.#ctx;
+    const value = recorder.draw(source, fresh, bytes);
+    const record = evaluationRecord();
+    if (record !== undefined && recorder.drawCount > 0) record.hasDrawn = true;
+    return value;
+  }
+
+  forbidReplay(reason: string): void {
+    this.#ctx.recorder.forbidReplay(reason);
+  }
+
+  seedRandom(seed: number): void {
+    this.#ctx.seedRandom(seed);
+  }
+
+  randomBytes(count: number): Uint8Array {
+    const { recorder } = this.#ctx;
+    const bytes = this.#draw(`${count} bytes`, () => this.#env.random.bytes(count), count);
+    // The caller may modify the result, so it must not get the recorded bytes themselves.
+    return recorder.drawCount === 0 ? bytes : Buffer.from(bytes);
+  }
+
+  sameRandomBytes(count: number): Uint8Array {
+    const record = evaluationRecord();
+    const before = record?.replay('random') as bigint | undefined;
+    if (before !== undefined) {
+      return Buffer.from(before.toString(16).padStart(count * 2, '0'), 'hex');
+    }
+    const bytes = this.randomBytes(count);
+    record?.add('random', BigInt(`0x${Buffer.from(bytes).toString('hex')}`));
+    return bytes;
+  }
+
+  get currentUser(): string {
+    return this.#ctx.settings.config.user.name;
+  }
+
+  get userPrivileges(): RolePrivileges | undefined {
+    return this.#userOid === undefined
+      ? undefined
+      : privilegesOfRole(this.#ctx.roles, this.#userOid);
+  }
+
+  get sessionUser(): string {
+    return this.#ctx.settings.config.sessionUser.name;
+  }
+
+  get database(): string {
+    return this.#ctx.options.database;
+  }
+
+  get listedDatabase(): string {
+    const { roles, shared } = this.#ctx;
+    return databaseWithOid(roles, shared.catalogCache.database)?.name ?? this.database;
+  }
+
+  get currentSchemas(): readonly string[] {
+    return this.#ctx.settings.config.namedPath.filter((name) => {
+      const isThere = this.#schemas?.get(name);
+      if (isThere === undefined) throw new EvaluationWait(() => this.#findSchema(name));
+      return isThere;
+    });
+  }
+
+  *#findSchema(name: string): Steps<void> {
+    const isThere = yield* withCatalog(this.#ctx, (catalog) => catalog.hasSchema(name));
+    (this.#schemas ??= new Map()).set(name, isThere);
+  }
+
+  get objectNames(): CatalogObjectNames {
+    if (this.#objectNames === undefined) throw new EvaluationWait(() => this.findObjects());
+    return this.#objectNames;
+  }
+
+  *findObjects(): Steps<void> {
+    const { searchPath, user } = this.#ctx.settings.config;
+    const { schema } = yield* systemCatalog(this.#ctx);
+    const isPast = this.#ctx.block?.asOf !== undefined;
+    const today = isPast ? (yield* newestSystemCatalog(this.#ctx)).schema : schema;
+    const isConnectedTo = (database: string): boolean => isCurrentDatabase(this.#ctx, database);
+    const caller = { oid: user.oid, name: user.name, isConnectedTo };
+    this.#objectNames = new CatalogObjectNames(schema, searchPath, caller, today);
+  }
+
+  bytesIn(spans: readonly Span[]): number {
+    let bytes = 0;
+    for (const span of spans) {
+      const known = this.#sizes?.get(span.start);
+      if (known === undefined) throw new EvaluationWait(() => this.#measure(spans));
+      bytes += known;
+    }
+    return bytes;
+  }
+
+  *#measure(spans: readonly Span[]): Steps<void> {
+    const { shared, temporary } = this.#ctx;
+    const sizeOf = (span: Span): Promise<number> =>
+      isTemporaryId(tableIdOf(span.start) ?? 0)
+        ? Promise.resolve(bytesIn(temporary.rows.state(), span))
+        : shared.kv.sizeOf(span);
+    const sizes = yield* wait(Promise.all(spans.map(sizeOf)));
+    spans.forEach(({ start }, i) => (this.#sizes ??= new Map()).set(start, sizes[i] ?? 0));
+  }
+
+  serverRows(name: string, args: readonly Datum[] = []): readonly ArrayValue[] {
+    const key = `${name} ${args.map(String).join()}`;
+    const known = this.#serverRows?.get(key);
+    if (known === undefined) throw new EvaluationWait(() => this.#findServerRows(key, name, args));
+    return known;
+  }
+
+  blockingPids(pid: number): readonly number[] {
+    if (this.#locks === undefined) throw new EvaluationWait(() => this.#findLocks());
+    return this.#locks.blockersOf(pid);
+  }
+
+  *#findLocks(): Steps<void> {
+    this.#locks = new LockView(yield* wait(allNodes(this.#ctx.shared)));
+  }
+
+  *#findServerRows(key: string, name: string, args: readonly Datum[]): Steps<void> {
+    const rows = yield* wait(serverRows(this.#ctx, name, args));
+    (this.#serverRows ??= new Map()).set(key, rows);
+  }
+
+  inSteps(key: string, work: () => Generator<undefined, string>): string {
+    const known = this.#computed?.get(key);
+    if (known === undefined) throw new EvaluationWait(() => this.#compute(key, work()));
+    return known;
+  }
+
+  *#compute(key: string, work: Generator<undefined, string>): Steps<void> {
+    const { signal, pause } = this.#ctx;
+    for (;;) {
+      const step = work.next();
+      if (step.done === true) {
+        this.#computed ??= new LruCache(COMPUTED_MAX);
+        this.#computed.set(key, step.value);
+        return;
+      }
+      yield* wait(pause());
+      signal.throwIfAborted();
+    }
+  }
+
+  currentRow(cursor: string, table: NamedTable): readonly Datum[] {
+    return this.#ctx.portals.currentRow(cursor, table);
+  }
+
+  get queryText(): string {
+    return this.#ctx.query;
+  }
+
+  get backendPid(): number {
+    return this.#ctx.options.processId;
+  }
+
+  get addresses(): Addresses {
+    const { remote, local } = this.#ctx.options;
+    return { client: remote, server: local };
+  }
+
+  setting(name: string): string | undefined {
+    return this.#ctx.settings.examine(name);
+  }
+
+  settingFlags(name: string): readonly string[] | undefined {
+    return this.#ctx.settings.flagsOf(name);
+  }
+
+  transactionNumber(): bigint {
+    const block = this.#ctx.ensureBlock();
+    block.isFresh = false;
+    return (block.number ??= this.#ctx.shared.kv.uniqueInt());
+  }
+
+  isTransactionNumbered(): boolean {
+    const { block } = this.#ctx;
+    return block !== undefined && (block.number !== undefined || block.txn.hasWrites);
+  }
+
+  exportSnapshot(): string {
+    return once('pg_export_snapshot', () => exportSnapshot(this.#ctx));
+  }
+
+  get ctids(): CtidHooks {
+    return this.#ctx.ctids();
+  }
+
+  signalBackend(pid: number, signal: BackendSignal): boolean {
+    return signalBackend(this.#ctx, pid, signal);
+  }
+
+  reloadRules(): void {
+    requireExecutePrivilege(this.#ctx, 'pg_reload_conf', []);
+    this.#ctx.shared.clientRules?.reload();
+  }
+
+  changeSetting(name: string, value: string | null, isLocal: boolean): string {
+    // Open a transaction, so that a later failure in the statement undoes the change and a local setting ends with it.
+    this.#ctx.ensureBlock().isFresh = false;
+    changeSetting(this.#ctx, name, value ?? undefined, isLocal);
+    return this.#ctx.settings.show(name);
+  }
+
+  withQueries<T>(work: () => QueryingWork<T>): T {
+    return this.#ctx.routines.withQueries(work, this.reads);
+  }
+
+  callRoutine(call: RoutineCall, args: readonly Datum[]): Datum {
+    if (call.isInvariant !== true) return this.#ctx.routines.call(call, args, this.reads);
+    const known = this.#invariantCalls?.get(call);
+    if (known !== undefined && areIdentical(known.args, args)) {
+      // An evaluation that is repeated after a wait expects the same sequence of recorded actions.
+      return once(call.routine.name, () => wait(known.result));
+    }
+    const result = this.#ctx.routines.call(call, args, this.reads);
+    (this.#invariantCalls ??= new WeakMap()).set(call, { args, result });
+    return result;
+  }
+
+  triggerDepth(): number {
+    return this.#ctx.triggers.depth;
+  }
+
+  get sequences(): SequenceHooks {
+    return this.#ctx.sequences;
+  }
+
+  get notifications(): NotificationHooks {
+    return this.#ctx.notifications;
+  }
+
+  get advisory(): AdvisoryHooks {
+    return this.#ctx.advisory;
+  }
+
+  sleep(seconds: number): void {
+    const record = evaluationRecord();
+    if (record?.replay('sleep') !== undefined) return;
+    if (!this.#hasSlept) throw new EvaluationWait(() => this.#sleep(seconds));
+    this.#hasSlept = false;
+    record?.add('sleep', 0n);
+  }
+
+  *#sleep(seconds: number): Steps<void> {
+    const { signal, recorder } = this.#ctx;
+    signal.throwIfAborted();
+    const delayMs = Math.min(Math.max(seconds * 1000, 0), SLEEP_MAX_MS);
+    this.#hasSlept = recorder.isReplaying;
+    if (this.#hasSlept) return;
+    yield* wait(
+      new Promise<void>((resolve, reject) => {
+        const onAbort = (): void => {
+          timer.cancel();
+          reject(signal.reason as Error);
+        };
+        const timer = this.#env.scheduler.after(delayMs, () => {
+          signal.removeEventListener('abort', onAbort);
+          resolve();
+        });
+        signal.addEventListener('abort', onAbort, { once: true });
+      }),
+    );
+    this.#hasSlept = true;
+  }
+}

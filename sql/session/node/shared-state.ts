@@ -1,0 +1,74 @@
+/** The state that the sessions of a node share. */
+import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { CatalogCache } from '../../catalog/catalog-cache.ts';
+import type { ObjectIds } from '../../schema/object-ids.ts';
+import type { LeaderRunBackoff } from '../run/row-program.ts';
+import type { NodeMemory } from '../../exec/node-memory.ts';
+import type { RunQueue } from '../../exec/run-queue.ts';
+import type { FirstRuns } from '../conflicts/first-runs.ts';
+import type { LearnedReads } from '../conflicts/learned-reads.ts';
+import type { Fingerprints } from '../conflicts/fingerprints.ts';
+import type { NotificationQueue } from '../notifications/notification-queue.ts';
+import type { PlanCache } from '../run/plan-cache.ts';
+import type { PointTexts } from '../run/point-texts.ts';
+import type { UnnamedStatements } from '../run/unnamed-statements.ts';
+import type { SequenceAllocator } from '../sequences/sequence-allocator.ts';
+import type { SequenceReserves } from '../sequences/sequence-reserves.ts';
+import type { ClientRules } from '../session-api.ts';
+import type { SessionEnv } from '../session-env.ts';
+import type { StatementCache } from '../run/statement-cache.ts';
+import type { SystemCatalogs } from '../catalog/system-catalogs.ts';
+import type { StatementPlanner } from '../../plan/statement-planner.ts';
+import type { ChangeCounts } from '../../statistics/change-counts.ts';
+import type { ConflictStats } from '../stats/conflict-stats.ts';
+import type { StatementStats } from '../stats/statement-stats.ts';
+import type { CacheMemory } from '../run/cache-memory.ts';
+import type { CallRunner } from '../../functions/offloaded-call.ts';
+import type { KnownSession } from '../activity/known-session.ts';
+
+/** Looks up per-database state. Implemented by `NodeDatabases`. */
+export interface KnownDatabases {
+  stateOf(database: number): SharedState;
+  cachedStateWith(id: number): SharedState | undefined;
+  findStateWith(id: number, signal: AbortSignal): Promise<SharedState | undefined>;
+}
+
+/**
+ * The state that a node's sessions in one database share. Fields that do not depend on a catalog are the same objects
+ * for all databases.
+ */
+export interface SharedState {
+  readonly databases: KnownDatabases;
+  readonly kv: KvClient;
+  readonly env: SessionEnv;
+  /** Start time of the node, in Unix milliseconds. */
+  readonly startedMs: number;
+  readonly catalogCache: CatalogCache;
+  /** Counts of row changes committed on this node and not yet reported to the cluster. */
+  readonly changes: ChangeCounts;
+  readonly statements: StatementCache;
+  readonly statementCounts: StatementStats;
+  readonly conflictCounts: ConflictStats;
+  readonly plans: PlanCache;
+  readonly pointTexts: PointTexts;
+  readonly unnamed: UnnamedStatements;
+  readonly learnedReads: LearnedReads;
+  readonly fingerprints: Fingerprints;
+  readonly firstRuns: FirstRuns;
+  readonly leaderRuns: LeaderRunBackoff;
+  readonly sequences: SequenceAllocator;
+  readonly reserves: SequenceReserves;
+  readonly objectIds: ObjectIds;
+  readonly notifications: NotificationQueue;
+  readonly planner: StatementPlanner;
+  readonly systemCatalogs: SystemCatalogs;
+  readonly clientRules: ClientRules | undefined;
+  readonly scratch: ScratchFiles | undefined;
+  readonly callRunner: CallRunner | undefined;
+  readonly memory: NodeMemory;
+  readonly runQueue: RunQueue;
+  readonly cacheMemory: CacheMemory;
+  /** The node's sessions, by process id. */
+  readonly sessions: Map<number, KnownSession>;
+}

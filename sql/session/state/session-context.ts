@@ -1,0 +1,184 @@
+/**
+ * What the code that runs a statement can use of its session. Nothing here waits for I/O.
+ *
+ * Only code that evaluates expressions or runs further statements takes the whole interface. Other code names the
+ * members that it uses, with `SessionWith`. The parts that the interface lists declare their own needs, and do not
+ * import this file.
+ */
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
+import type { SeededRandom } from '../../functions/math/seeded-random.ts';
+import type { AdvisoryLocks } from '../transaction/advisory-locks.ts';
+import type { StatementRecorder } from '../conflicts/statement-recorder.ts';
+import type { ContentionRecord } from '../run/contention-record.ts';
+import type { Notifications } from '../notifications/notifications.ts';
+import type { SessionPortals } from './session-portals.ts';
+import type { SequenceAllocator } from '../sequences/sequence-allocator.ts';
+import type { SequenceState } from '../sequences/sequence-state.ts';
+import type { SqlState } from '../../errors/sqlstate.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import type { ResultSink, SessionOptions } from '../session-api.ts';
+import type { Notice } from '../../errors/notice.ts';
+import type { MessageTime } from './message-time.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { RowSource } from '../../exec/operators/scan-operators.ts';
+import type { Execution } from '../../plan/execution.ts';
+import type { TimeSlice } from '../../exec/time-slice.ts';
+import type { BlockStatement } from '../conflicts/block-statement.ts';
+import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
+import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import type { PlanCaches } from '../run/temporary-plans.ts';
+import type { SessionMemory } from './session-memory.ts';
+import type { SessionStatements } from './session-statements.ts';
+import type { CtidNumbers } from '../evaluation/ctid-numbers.ts';
+import type { BlockReplayer } from '../conflicts/block-replayer.ts';
+import type { IndexProgress } from '../activity/known-session.ts';
+import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { Offloader } from '../../functions/eval-context.ts';
+import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+
+export interface NewBlock {
+  /** Defaults to the session's `default_transaction_read_only`. */
+  readonly isReadOnly?: boolean | undefined;
+  /**
+   * True if the transaction will only read, whatever its access mode. Such a transaction never has a serialization
+   * conflict.
+   */
+  readonly isQuery?: boolean;
+  /** The timestamp of a historical transaction (AS OF SYSTEM TIME). */
+  readonly asOf?: Timestamp | undefined;
+  /** The transaction block that the new one replaces. No query may have run in it yet. */
+  readonly insteadOf?: TransactionBlock;
+}
+
+export interface SessionContext {
+  readonly shared: SharedState;
+  readonly options: SessionOptions;
+  readonly settings: Settings;
+  readonly time: MessageTime;
+  readonly keptMemory: SessionMemory;
+  readonly prepared: SessionStatements;
+  readonly portals: SessionPortals;
+  readonly sequences: SequenceState;
+  readonly advisory: AdvisoryLocks;
+  readonly notifications: Notifications;
+  readonly temporary: TemporaryStore;
+  /** The plan caches to use. They are the node's shared ones until the session has temporary objects. */
+  readonly kept: PlanCaches;
+  readonly routines: SessionRoutines;
+  readonly triggers: SessionTriggers;
+  /** The roles as this session sees them, including its own uncommitted changes. */
+  readonly roles: RolesDescriptor;
+  /**
+   * The privileges of the role that the client acts as, even within a SECURITY DEFINER function. If that role is a
+   * superuser, those of the current user. Undefined if both are superusers.
+   */
+  readonly clientPrivileges: RolePrivileges | undefined;
+  allocatorOf(sequence: SequenceDescriptor): SequenceAllocator;
+
+  // -- the transaction ----------------------------------------------------------------------------------------
+
+  readonly block: TransactionBlock | undefined;
+  readonly contention: ContentionRecord;
+  readonly recorder: StatementRecorder;
+  /** Undefined in a session without a client. */
+  readonly replayer: BlockReplayer | undefined;
+  /** Begins a transaction block and makes it the current one. The caller must end any block that it replaces. */
+  beginBlock(isExplicit: boolean, options?: NewBlock): TransactionBlock;
+  /** Returns the current transaction block, after beginning an implicit one if there is none. */
+  ensureBlock(): TransactionBlock;
+  /** Leaves the current transaction block, which the caller commits or rolls back. A retry keeps its `ctid` values. */
+  leaveBlock(reason: 'ended' | 'retry'): void;
+  /**
+   * In a historical transaction, returns the transaction in which row security policies read current data. Otherwise
+   * returns undefined.
+   */
+  presentBlock(): TransactionBlock | undefined;
+  /** Runs `steps` with `block` in place of the current transaction block. */
+  inBlock<T>(block: TransactionBlock, steps: Steps<T>): Steps<T>;
+
+  // -- the running statement ----------------------------------------------------------------------------------
+
+  /** Where results and notices go. Undefined if they must not be sent. */
+  readonly sink: ResultSink | undefined;
+  /** The SQL text that is running, or that ran last. */
+  readonly query: string;
+  /** The client's statement that is running, or that ran last. A new transaction attributes its first reads to it. */
+  readonly statement: BlockStatement | undefined;
+  /** Prevents an automatic retry of the running transaction. */
+  readonly pin: () => void;
+  /** Aborted by a cancel request, by `statement_timeout` and by the end of the session. */
+  readonly signal: AbortSignal;
+  /** Sends a notice, unless `client_min_messages` suppresses it. */
+  notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void;
+  /** Sends a warning to the client, for code that has no sink of its own, such as an expression. */
+  warn(sqlState: SqlState, message: string): void;
+  /** Sends the parser's notices about identifiers that were truncated. */
+  reportTruncatedNames(
+    sink: Pick<ResultSink, 'notice'>,
+    statements: readonly ParsedStatement[],
+  ): void;
+  /** Shows an index build to other sessions. Undefined means that it has ended. */
+  reportIndexBuild(progress: IndexProgress | undefined): void;
+
+  // -- execution ----------------------------------------------------------------------------------------------
+
+  /** The calls that a plan makes outside its transaction. A replay gets the same hidden row ids again. */
+  readonly kvOfPlans: Execution['kv'];
+  readonly openSystemRows: () => RowSource;
+  /** Access to the tables that foreign keys lead to. */
+  readonly related: RelatedTables;
+  /** Yields to the event loop. Also aborts the statement if the heap is nearly full, regardless of memory budgets. */
+  readonly pause: () => Promise<void>;
+  readonly slice: TimeSlice;
+  readonly offloader: Offloader | undefined;
+  /** The node's spill files. */
+  readonly scratch: ScratchFiles | undefined;
+  /** The session's own random generator, once `setseed()` has been called. */
+  readonly random: SeededRandom | undefined;
+  pauseIfDue(): Promise<void> | undefined;
+  /** Measures the session's use of the cluster and of spill files, until the returned function is called. */
+  measure(meter: Meter): () => void;
+  seedRandom(seed: number): void;
+  ctids(): CtidNumbers;
+  /**
+   * Returns the newest time at which this node can serve follower reads, in microseconds since 2000-01-01 UTC. It stays
+   * the same throughout a message.
+   */
+  followerReadMicros(): bigint;
+}
+
+/** Some members of a session, such as `SessionWith<'block' | 'shared.kv'>`. */
+export type SessionWith<K extends keyof SessionContext | `shared.${keyof SharedState}`> = Pick<
+  SessionContext,
+  Extract<K, keyof SessionContext>
+> & {
+  readonly shared: Pick<
+    SharedState,
+    K extends `shared.${infer S extends keyof SharedState}` ? S : never
+  >;
+};
+
+/** What a privilege check needs: the user and the roles. */
+export type PrivilegeContext = Pick<SessionContext, 'roles' | 'settings'>;
+
+/** What a lookup in the catalog needs, inside or outside a transaction block. */
+export type CatalogContext = PrivilegeContext &
+  SessionWith<
+    | 'block'
+    | 'clientPrivileges'
+    | 'pauseIfDue'
+    | 'signal'
+    | 'temporary'
+    | 'shared.catalogCache'
+    | 'shared.kv'
+  >;
+
+/** What long work needs in order to yield, to notice a cancellation and to spill. */
+export type YieldContext = Pick<SessionContext, 'pause' | 'scratch' | 'signal' | 'slice'>;

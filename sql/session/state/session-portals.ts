@@ -1,0 +1,158 @@
+/**
+ * The portals of a session by name, both those created by Bind and cursors. Most end with their transaction. A cursor
+ * WITH HOLD outlives it, once its rows have been materialized. Cursors are numbered in order of creation, so a
+ * savepoint only has to record a number.
+ */
+import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { NamedTable } from '../../functions/eval-context.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { MemoryPorts } from '../../exec/memory-budget.ts';
+import { MemoryBudget } from '../../exec/memory-budget.ts';
+import type { Portal } from '../run/portal.ts';
+import { rowBytes } from '../../types/datum-size.ts';
+import type { SessionMemory } from './session-memory.ts';
+
+const PORTALS_MAX = 1000;
+/** Estimated size of a portal's operators. They account for their rows separately. */
+const PORTAL_BYTES = 4096;
+
+export class SessionPortals {
+  readonly #byName = new ChurnMap<string, Portal>();
+  readonly #numbers = new Map<Portal, number>();
+  #last = 0;
+  #budget: MemoryBudget | undefined;
+  readonly #memory: SessionMemory;
+
+  constructor(memory: SessionMemory) {
+    this.#memory = memory;
+  }
+
+  get size(): number {
+    return this.#byName.size;
+  }
+
+  get(name: string): Portal | undefined {
+    return this.#byName.get(name);
+  }
+
+  mustGet(name: string): Portal {
+    const portal = this.#byName.get(name);
+    if (portal !== undefined) return portal;
+    throw new SqlError(SQLSTATE.INVALID_CURSOR_NAME, `cursor "${name}" does not exist`);
+  }
+
+  /** Returns the key of the row of `table` that the cursor is on, for WHERE CURRENT OF. */
+  currentRow(name: string, table: NamedTable): readonly Datum[] {
+    const { cursor, keys, isOfTransaction } = this.mustGet(name);
+    const fail = (what: string): SqlError =>
+      new SqlError(SQLSTATE.INVALID_CURSOR_STATE, `cursor "${name}" ${what}`);
+    if (!isOfTransaction) throw fail('is held from a previous transaction');
+    const [key, other] = keys.filter(({ tableId }) => tableId === table.id);
+    const isLocking = keys.some(({ isLocked }) => isLocked);
+    if (isLocking && other !== undefined) {
+      throw fail(`has multiple FOR UPDATE/SHARE references to table "${table.name}"`);
+    }
+    if (key === undefined) {
+      throw fail(
+        isLocking
+          ? `does not have a FOR UPDATE/SHARE reference to table "${table.name}"`
+          : `is not a simply updatable scan of table "${table.name}"`,
+      );
+    }
+    const row = cursor?.current;
+    if (row === undefined) throw fail('is not positioned on a row');
+    return key.slots.map((slot) => row[slot] ?? null);
+  }
+
+  all(): IterableIterator<Portal> {
+    return this.#byName.values();
+  }
+
+  /** Adds a portal. An unnamed portal replaces the previous one. */
+  add(portal: Portal): void {
+    const { name } = portal;
+    if (name === '') this.close('');
+    this.checkNew(name);
+    if (name !== '') this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
+    this.#byName.set(name, portal);
+    if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
+  }
+
+  checkNew(name: string): void {
+    if (this.#byName.has(name)) {
+      throw new SqlError(SQLSTATE.DUPLICATE_CURSOR, `cursor "${name}" already exists`);
+    }
+    if (this.#byName.size >= PORTALS_MAX) {
+      throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many portals', {
+        hint: 'Close cursors and portals that are no longer needed.',
+      });
+    }
+  }
+
+  close(name: string): void {
+    const portal = this.#byName.get(name);
+    if (portal === undefined) return;
+    portal.close();
+    if (name !== '') this.#memory.giveBack(bytesOf(portal));
+    this.#byName.delete(name);
+    this.#numbers.delete(portal);
+  }
+
+  /** Closes the portals that match `isWanted`, except one that is running. */
+  closeIdle(isWanted: (portal: Portal) => boolean = () => true): void {
+    if (this.#byName.size === 0) return;
+    for (const portal of [...this.#byName.values()]) {
+      if (!portal.isRunning && isWanted(portal)) this.close(portal.name);
+    }
+  }
+
+  closeAll(): void {
+    for (const name of [...this.#byName.keys()]) this.close(name);
+  }
+
+  /** The number of the last declared cursor, which serves as a mark for `closeSince`. */
+  get count(): number {
+    return this.#last;
+  }
+
+  /** Closes the cursors that were declared since the mark `count`. */
+  closeSince(count: number): void {
+    for (const [portal, number] of [...this.#numbers]) {
+      if (number > count) this.close(portal.name);
+    }
+  }
+
+  /** Reads the remaining rows of all WITH HOLD cursors, before their transaction commits. */
+  *finishHeld(): Steps<void> {
+    if (this.#numbers.size === 0) return;
+    for (const portal of [...this.#numbers.keys()]) {
+      if (portal.declared?.isHeld === true) yield* portal.cursor?.finish() ?? none();
+    }
+  }
+
+  onCommitted(): void {
+    for (const portal of this.#numbers.keys()) {
+      if (portal.declared?.isHeld === true) portal.isOfTransaction = false;
+    }
+    this.closeIdle((portal) => portal.isOfTransaction);
+  }
+
+  /**
+   * Returns the memory budget that the session's cursors share. A changed limit takes effect once they keep no rows.
+   */
+  budget(ports: MemoryPorts): MemoryBudget {
+    if (this.#budget?.isEmpty !== false) this.#budget = new MemoryBudget('cursor', ports);
+    return this.#budget;
+  }
+}
+
+function bytesOf({ name, prepared, parameters }: Portal): number {
+  return PORTAL_BYTES + name.length + prepared.text.length + rowBytes(parameters);
+}
+
+function* none(): Steps<void> {
+  // A cursor that was never opened has no rows to read.
+}

@@ -1,0 +1,330 @@
+/**
+ * Builds the parts of a session, and implements `SessionContext` with them. Only the owner of a session has this class.
+ * All other code has the interface, through which no field can be assigned.
+ */
+import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
+import { TransactionBlock } from '../transaction/transaction-block.ts';
+import { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
+import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
+import { SeededRandom } from '../../functions/math/seeded-random.ts';
+import { AdvisoryLocks } from '../transaction/advisory-locks.ts';
+import { StatementRecorder } from '../conflicts/statement-recorder.ts';
+import { ContentionRecord } from '../run/contention-record.ts';
+import { Notifications } from '../notifications/notifications.ts';
+import { SessionPortals } from './session-portals.ts';
+import { relatedTables } from '../run/related-tables.ts';
+import type { SequenceAllocator } from '../sequences/sequence-allocator.ts';
+import { SequenceState } from '../sequences/sequence-state.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { SqlState } from '../../errors/sqlstate.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import type { ResultSink, SessionOptions } from '../session-api.ts';
+import type { Notice } from '../../errors/notice.ts';
+import { MessageTime } from './message-time.ts';
+import { microsOfTimestamp } from '../session-env.ts';
+import { MESSAGE_LEVELS } from '../settings/setting-definitions.ts';
+import { SessionUser } from './session-user.ts';
+import { Settings } from '../settings/settings.ts';
+import type { RowSource } from '../../exec/operators/scan-operators.ts';
+import { openSystemRows } from '../catalog/system-rows.ts';
+import type { Execution } from '../../plan/execution.ts';
+import { SLICE_MS, TimeSlice } from '../../exec/time-slice.ts';
+import { rolesIn } from '../../catalog/roles/databases.ts';
+import type { BlockStatement } from '../conflicts/block-statement.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
+import { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import type { PlanCaches } from '../run/temporary-plans.ts';
+import { temporaryPlans } from '../run/temporary-plans.ts';
+import { must } from '../../../src/base/assert.ts';
+import { TriggerRunner } from '../routines/trigger-runner.ts';
+import { isHeapExhausted } from '../../../src/base/heap-gauge.ts';
+import { heapExhausted } from '../../errors/out-of-memory.ts';
+import { SessionMemory } from './session-memory.ts';
+import { SessionStatements } from './session-statements.ts';
+import { SessionOffloader } from '../evaluation/session-offloader.ts';
+import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
+import type { BlockReplayer } from '../conflicts/block-replayer.ts';
+import type { IndexProgress } from '../activity/known-session.ts';
+import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { NewBlock, SessionContext } from './session-context.ts';
+import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
+
+/** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
+const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
+
+export class SessionState implements SessionContext {
+  readonly shared: SharedState;
+  readonly options: SessionOptions;
+  readonly settings: Settings;
+  readonly time: MessageTime;
+  readonly keptMemory: SessionMemory;
+  readonly prepared: SessionStatements;
+  readonly portals: SessionPortals;
+  readonly sequences: SequenceState;
+  readonly advisory: AdvisoryLocks;
+  readonly notifications: Notifications;
+  readonly temporary: TemporaryStore;
+  kept: PlanCaches;
+  block: TransactionBlock | undefined;
+  readonly triggers: SessionTriggers = new TriggerRunner(this);
+  readonly recorder: StatementRecorder = new StatementRecorder(this);
+  readonly kvOfPlans: Execution['kv'] = {
+    latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
+    latestScan: (...request) => this.shared.kv.latestScan(...request),
+    uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
+  };
+  indexBuild: IndexProgress | undefined;
+  readonly startedMs: number;
+  random: SeededRandom | undefined;
+  readonly contention = new ContentionRecord();
+  readonly openSystemRows = (): RowSource => openSystemRows(this);
+  readonly related: RelatedTables;
+  readonly pause = (): Promise<void> => {
+    if (isHeapExhausted()) this.abort(heapExhausted());
+    return this.shared.runQueue.nextTurn();
+  };
+  readonly slice: TimeSlice;
+  readonly offloader: SessionOffloader | undefined;
+  scratch: ScratchFiles | undefined;
+
+  // `QuorateSession` writes these fields: the first two when it is created, and the others for each message.
+  runner: SessionRoutines | undefined;
+  replayer: BlockReplayer | undefined;
+  clientSink: ResultSink | undefined;
+  clientQuery = '';
+  statement: BlockStatement | undefined;
+  pin: () => void = () => undefined;
+
+  #ctids: CtidNumbers | undefined;
+  #ownSequences: SequenceAllocator | undefined;
+  #abort = new AbortController();
+  #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
+  /** The most recently cached roles. */
+  #roles: RolesDescriptor;
+
+  constructor(
+    shared: SharedState,
+    options: SessionOptions,
+    serverSettings?: ReadonlyMap<string, string>,
+  ) {
+    this.shared = shared;
+    this.options = options;
+    this.#roles = rolesIn(INITIAL_ROLES, shared.catalogCache.database);
+    const user = new SessionUser(options.user, () => this.roles);
+    this.keptMemory = new SessionMemory(shared.memory);
+    this.prepared = new SessionStatements(this.keptMemory);
+    this.portals = new SessionPortals(this.keptMemory);
+    this.settings = new Settings(options.user, serverSettings, user, this.keptMemory);
+    this.settings.onReported = (name, value) => this.sink?.parameter(name, value);
+    this.time = new MessageTime(shared.env);
+    this.slice = new TimeSlice(shared.env);
+    this.scratch = shared.scratch;
+    this.offloader = shared.callRunner && new SessionOffloader(shared.callRunner, this);
+    this.startedMs = this.time.statementMs;
+    this.kept = shared;
+    this.temporary = new TemporaryStore(this.keptMemory, () => {
+      this.kept = temporaryPlans(shared.catalogCache, this.temporary, shared.cacheMemory);
+      this.settings.useTemporary();
+    });
+    this.sequences = new SequenceState((sequence) => this.allocatorOf(sequence), this.recorder);
+    this.related = relatedTables(this);
+    this.advisory = new AdvisoryLocks(this);
+    this.notifications = new Notifications(this);
+  }
+
+  /** Releases the session's memory after it has ended. */
+  releaseMemory(): void {
+    this.prepared.clear();
+    this.temporary.close();
+    if (this.kept !== this.shared) {
+      this.kept.plans.clear();
+      this.kept.unnamed.clear();
+    }
+    this.keptMemory.end();
+  }
+
+  allocatorOf(sequence: SequenceDescriptor): SequenceAllocator {
+    const { sequences } = this.shared;
+    if (!isTemporary(sequence)) return sequences;
+    return (this.#ownSequences ??= sequences.keptIn(this.temporary.sequenceStates));
+  }
+
+  static withoutClient(shared: SharedState): SessionState {
+    return new SessionState(shared, {
+      user: '',
+      database: '',
+      processId: 0,
+      onFatal: () => undefined,
+      parameters: new Map(),
+    });
+  }
+
+  get sink(): ResultSink | undefined {
+    return this.recorder.sinkInPlaceOf(this.clientSink);
+  }
+
+  get query(): string {
+    return this.recorder.replayedText ?? this.clientQuery;
+  }
+
+  get routines(): SessionRoutines {
+    return must(this.runner, 'routines can run only in a client session');
+  }
+
+  get roles(): RolesDescriptor {
+    const known = this.shared.catalogCache.byId(ROLES_ID);
+    if (known?.kind === 'roles') this.#roles = known;
+    return this.block?.catalog.uncommittedRoles ?? this.#roles;
+  }
+
+  get clientPrivileges(): RolePrivileges | undefined {
+    const { clientUser, user } = this.settings.config;
+    const limited = [clientUser, user].find(({ isSuperuser }) => !isSuperuser);
+    return limited && privilegesOfRole(this.roles, limited.oid);
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  abort(reason: unknown): void {
+    this.#abort.abort(reason);
+  }
+
+  /** Replaces an aborted signal with a new one. Call this after the aborted work has ended. */
+  renewSignal(): void {
+    if (!this.#abort.signal.aborted) return;
+    this.#abort = new AbortController();
+    this.block?.txn.listenTo(this.signal);
+  }
+
+  pauseIfDue(): Promise<void> | undefined {
+    return this.slice.spentMs() >= SLICE_MS ? this.pause() : undefined;
+  }
+
+  beginBlock(isExplicit: boolean, options?: NewBlock): TransactionBlock {
+    return (this.block = this.#newBlock(isExplicit, options));
+  }
+
+  ensureBlock(): TransactionBlock {
+    return this.block ?? this.beginBlock(false);
+  }
+
+  leaveBlock(reason: 'ended' | 'retry'): void {
+    this.block = undefined;
+    if (reason === 'ended') this.#ctids?.endTransaction();
+  }
+
+  *inBlock<T>(block: TransactionBlock, steps: Steps<T>): Steps<T> {
+    const own = this.block;
+    this.block = block;
+    try {
+      return yield* steps;
+    } finally {
+      this.block = own;
+    }
+  }
+
+  #newBlock(
+    isExplicit: boolean,
+    { isQuery = false, asOf, insteadOf, isReadOnly: isAskedReadOnly }: NewBlock = {},
+  ): TransactionBlock {
+    const { kv, catalogCache } = this.shared;
+    const { txnMaxBytes, isDefaultReadOnly } = this.settings.config;
+    const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
+    const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
+    const { group } = this.advisory;
+    const txn = kv.begin({ txnMaxBytes, signal: this.signal, hasLostLately, group, asOf });
+    if (this.statement !== undefined) txn.beginStatement(this.statement);
+    const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
+    const block = new TransactionBlock(
+      {
+        txn,
+        catalog,
+        startMs: insteadOf?.startMs ?? this.time.transactionMs,
+        advisory: this.advisory,
+        portals: this.portals,
+        notifications: this.notifications,
+        memory: this.keptMemory,
+        deferredPorts: this.#deferredPorts,
+      },
+      insteadOf?.settingsAtBegin ?? this.settings.mark(),
+      { isExplicit, isReadOnly, asOf },
+    );
+    if (this.temporary.isInUse) block.useTemporary(this.temporary);
+    return block;
+  }
+
+  readonly #deferredPorts: DeferredPorts = () => ({
+    workMemBytes: this.settings.config.workMemBytes,
+    scratch: this.shared.scratch,
+    memory: this.shared.memory.share(),
+  });
+
+  presentBlock(): TransactionBlock | undefined {
+    const { block } = this;
+    if (block?.asOf === undefined) return undefined;
+    return (block.present ??= this.#newBlock(false, { isReadOnly: true }));
+  }
+
+  reportIndexBuild(progress: IndexProgress | undefined): void {
+    this.indexBuild = progress;
+  }
+
+  measure(meter: Meter): () => void {
+    const { scratch } = this;
+    const detach = meter.attach(this.signal);
+    this.scratch = scratch && meteredScratch(scratch, meter);
+    return () => {
+      this.scratch = scratch;
+      detach();
+    };
+  }
+
+  seedRandom(seed: number): void {
+    this.random = new SeededRandom(seed);
+  }
+
+  ctids(): CtidNumbers {
+    return (this.#ctids ??= new CtidNumbers(this.keptMemory, this.shared.env.random));
+  }
+
+  followerReadMicros(): bigint {
+    const { statementMs } = this.time;
+    if (this.#followerRead?.statementMs !== statementMs) {
+      const micros = microsOfTimestamp(this.shared.kv.closedTime());
+      this.#followerRead = { statementMs, micros };
+    }
+    return this.#followerRead.micros;
+  }
+
+  warn(sqlState: SqlState, message: string): void {
+    if (this.sink !== undefined) this.notice(this.sink, { severity: 'WARNING', sqlState, message });
+  }
+
+  reportTruncatedNames(
+    sink: Pick<ResultSink, 'notice'>,
+    [first]: readonly ParsedStatement[],
+  ): void {
+    for (const message of first?.cutNames ?? []) {
+      this.notice(sink, { severity: 'NOTICE', sqlState: SQLSTATE.NAME_TOO_LONG, message });
+    }
+  }
+
+  notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void {
+    const level = LEVELS[notice.severity] ?? notice.severity.toLowerCase();
+    // INFO messages are always sent, so the setting `info` has the same effect as `notice`.
+    const { minMessageLevel } = this.settings.config;
+    const min = minMessageLevel === 'info' ? 'notice' : minMessageLevel;
+    if (MESSAGE_LEVELS.indexOf(level) >= MESSAGE_LEVELS.indexOf(min)) sink.notice(notice);
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * The advisory locks of one session.
+ *
+ * Each lock name is backed by one cluster-wide lock (`KvAdvisoryLock`), which is held in the strongest mode that the session
+ * needs. Locks are reentrant: this class counts acquisitions per mode and per scope (session or transaction), so taking
+ * a lock again only increments a counter.
+ *
+ * Transaction-level locks are listed in order of acquisition, so a savepoint only has to record the length of the list.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type {
+  AdvisoryLockStrength,
+  KvAdvisoryLock,
+  LockGroup,
+} from '../../../src/base/kv/kv-advisory-lock.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { EvaluationWait, evaluationRecord } from '../../exec/evaluation-wait.ts';
+import type { AdvisoryHooks, AdvisoryLock } from '../../functions/eval-context.ts';
+import { FIRST_DATABASE } from '../../functions/system/databases.ts';
+import { LONG_NAMES } from '../../../src/base/kv/kv-advisory-lock.ts';
+import type { SessionOptions } from '../session-api.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { SqlState } from '../../errors/sqlstate.ts';
+
+type Scope = 'session' | 'transaction';
+
+interface Held {
+  readonly hold: KvAdvisoryLock;
+  /** The mode in which the cluster-wide lock is held. Undefined until it has been acquired. */
+  strength: AdvisoryLockStrength | undefined;
+  readonly counts: Readonly<Record<Scope, Record<AdvisoryLockStrength, number>>>;
+}
+
+interface Taken {
+  readonly name: string;
+  readonly strength: AdvisoryLockStrength;
+}
+
+interface LockingSession {
+  readonly shared: Pick<SharedState, 'kv' | 'catalogCache'>;
+  readonly options: SessionOptions;
+  readonly settings: Settings;
+  readonly signal: AbortSignal;
+  readonly pin: () => void;
+  warn(sqlState: SqlState, message: string): void;
+}
+
+const MODES: Readonly<Record<AdvisoryLockStrength, string>> = {
+  share: 'ShareLock',
+  update: 'ExclusiveLock',
+};
+
+export class AdvisoryLocks implements AdvisoryHooks {
+  readonly group: LockGroup = {};
+  readonly #ctx: LockingSession;
+  readonly #held = new Map<string, Held>();
+  readonly #transactionLocks: Taken[] = [];
+  /** Session-level locks taken by the running statement. They are released if the statement restarts. */
+  #statementLocks: Taken[] = [];
+  /** The result of the action that an evaluation waited for, kept until the evaluation runs again. */
+  #answer: { readonly action: string; readonly result: boolean } | undefined;
+  #pendingReleases: Promise<unknown> | undefined;
+
+  constructor(ctx: LockingSession) {
+    this.#ctx = ctx;
+  }
+
+  get isInUse(): boolean {
+    return this.#held.size > 0;
+  }
+
+  /** Resets the per-statement state when a statement starts or restarts. */
+  beginStatement(): void {
+    this.#answer = undefined;
+    if (this.#statementLocks.length > 0) this.#statementLocks = [];
+  }
+
+  /** Releases the session-level locks that a statement took, before the statement restarts. */
+  undoStatement(): void {
+    const undone = this.#statementLocks;
+    this.#statementLocks = [];
+    for (const { name, strength } of undone) this.#drop(name, strength, 'session');
+  }
+
+  // -- called by the SQL functions ----------------------------------------------------------------------------
+
+  lock(name: string, lock: AdvisoryLock): boolean {
+    const strength = lock.isShared ? 'share' : 'update';
+    const scope = lock.isOfTransaction ? 'transaction' : 'session';
+    if (scope === 'session') this.#ctx.pin();
+    return this.#once(`lock ${scope} ${strength} ${name}`, {
+      now: () => {
+        const held = this.#held.get(name)?.strength;
+        if (held === undefined || (held === 'share' && strength === 'update')) return undefined;
+        this.#count(name, strength, scope);
+        return true;
+      },
+      later: () => this.#acquire({ name, strength }, scope, lock.isTry),
+    });
+  }
+
+  unlock(name: string, isShared: boolean): boolean {
+    const strength = isShared ? 'share' : 'update';
+    this.#ctx.pin();
+    return this.#once(`unlock ${strength} ${name}`, {
+      now: () => {
+        if ((this.#held.get(name)?.counts.session[strength] ?? 0) > 0) return undefined;
+        const message = `you don't own a lock of type ${MODES[strength]}`;
+        this.#ctx.warn(SQLSTATE.WARNING, message);
+        return false;
+      },
+      later: () => {
+        this.#drop(name, strength, 'session');
+        return this.#released();
+      },
+    });
+  }
+
+  unlockAll(): void {
+    this.#once('unlock all', {
+      now: () => (this.isInUse ? undefined : true),
+      later: () => {
+        this.releaseSessionLocks();
+        return this.#released();
+      },
+    });
+  }
+
+  /**
+   * Performs an action exactly once per evaluation, even if the evaluation is repeated. `now` tries it synchronously,
+   * and returns undefined if it has to wait. In that case `later` performs it.
+   */
+  #once(
+    action: string,
+    { now, later }: { now: () => boolean | undefined; later: () => Steps<boolean> },
+  ): boolean {
+    const record = evaluationRecord();
+    const known = record?.replay(action);
+    if (known !== undefined) return known === 1n;
+    const answer = this.#answer;
+    this.#answer = undefined;
+    const result = answer?.action === action ? answer.result : now();
+    if (result === undefined) {
+      throw new EvaluationWait(() => this.#answerLater(action, later));
+    }
+    record?.add(action, result ? 1n : 0n);
+    return result;
+  }
+
+  *#answerLater(action: string, later: () => Steps<boolean>): Steps<void> {
+    this.#answer = { action, result: yield* later() };
+  }
+
+  // -- releasing locks ----------------------------------------------------------------------------------------
+
+  /** The number of transaction-level acquisitions so far, which serves as a mark for `releaseSince`. */
+  get count(): number {
+    return this.#transactionLocks.length;
+  }
+
+  /** Releases the transaction-level locks taken since the mark `count`. */
+  releaseSince(count: number): void {
+    const ended = this.#transactionLocks.splice(count);
+    for (const { name, strength } of ended) this.#drop(name, strength, 'transaction');
+  }
+
+  /** Releases the first `count` transaction-level acquisitions, after a replay has made its own. */
+  releaseFirst(count: number): void {
+    const ended = this.#transactionLocks.splice(0, count);
+    for (const { name, strength } of ended) this.#drop(name, strength, 'transaction');
+  }
+
+  releaseSessionLocks(): void {
+    for (const [name, { counts }] of [...this.#held]) {
+      counts.session.share = 0;
+      counts.session.update = 0;
+      this.#releaseOrDowngrade(name);
+    }
+  }
+
+  /**
+   * Returns a promise that resolves when all pending releases have taken effect in the cluster, or undefined if none is
+   * pending.
+   */
+  whenReleased(): Promise<unknown> | undefined {
+    return this.#pendingReleases;
+  }
+
+  *#released(): Steps<boolean> {
+    yield* wait(this.#pendingReleases);
+    return true;
+  }
+
+  // -- cluster-wide locks -------------------------------------------------------------------------------------
+
+  *#acquire(taken: Taken, scope: Scope, isTry: boolean): Steps<boolean> {
+    const ctx = this.#ctx;
+    // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
+    // released.
+    yield* wait(this.#pendingReleases);
+    const { name, strength } = taken;
+    const held = this.#held.get(name) ?? this.#add(name);
+    const timeoutMs = ctx.settings.config.lockTimeoutMs;
+    const how = { wait: isTry ? 'nowait' : 'block', timeoutMs, signal: ctx.signal } as const;
+    try {
+      yield* wait(held.hold.acquire(strength, how));
+      held.strength = strength;
+    } catch (error) {
+      this.#releaseOrDowngrade(name);
+      if (isTry && error instanceof KvError && error.code === 'lock_not_available') return false;
+      throw error;
+    }
+    this.#count(name, strength, scope);
+    return true;
+  }
+
+  #add(name: string): Held {
+    const { options, shared } = this.#ctx;
+    const hold = shared.kv.advisoryLock(nameIn(shared.catalogCache.database, name), {
+      group: this.group,
+      processId: options.processId,
+      onLost: () => options.onFatal(partitionedError()),
+    });
+    const none = (): Record<AdvisoryLockStrength, number> => ({ share: 0, update: 0 });
+    const counts = { session: none(), transaction: none() };
+    const held = { hold, strength: undefined, counts };
+    this.#held.set(name, held);
+    return held;
+  }
+
+  #count(name: string, strength: AdvisoryLockStrength, scope: Scope): void {
+    const counts = this.#held.get(name)?.counts[scope];
+    if (counts !== undefined) counts[strength]++;
+    (scope === 'transaction' ? this.#transactionLocks : this.#statementLocks).push({
+      name,
+      strength,
+    });
+  }
+
+  #drop(name: string, strength: AdvisoryLockStrength, scope: Scope): void {
+    const counts = this.#held.get(name)?.counts[scope];
+    if (counts === undefined || counts[strength] === 0) return;
+    counts[strength]--;
+    this.#releaseOrDowngrade(name);
+  }
+
+  /** Releases or downgrades the cluster-wide lock if the remaining counts no longer need its current mode. */
+  #releaseOrDowngrade(name: string): void {
+    const held = this.#held.get(name);
+    if (held === undefined) return;
+    const { session, transaction } = held.counts;
+    if (session.update + transaction.update > 0) return;
+    if (session.share + transaction.share === 0) {
+      this.#held.delete(name);
+      this.#trackRelease(held.hold.release());
+    } else if (held.strength === 'update') {
+      held.strength = 'share';
+      this.#trackRelease(held.hold.downgrade());
+    }
+  }
+
+  #trackRelease(ended: Promise<void>): void {
+    const all = Promise.allSettled([this.#pendingReleases, ended]).then(() => {
+      if (this.#pendingReleases === all) this.#pendingReleases = undefined;
+    });
+    this.#pendingReleases = all;
+  }
+}
+
+function partitionedError(): SqlError {
+  return new SqlError(
+    SQLSTATE.ADMIN_SHUTDOWN,
+    'terminating connection because the node lost contact with the cluster and cannot guarantee its advisory locks',
+    { severity: 'FATAL', hint: 'Connect to another node and acquire the locks again.' },
+  );
+}
+
+/** Returns the cluster-wide name of a lock. Outside the first database, the database's OID is appended to the name. */
+function nameIn(database: number, name: string): string {
+  if (database === FIRST_DATABASE) return name;
+  const bytes = Buffer.concat([Buffer.from(name, 'latin1'), Buffer.alloc(4)]);
+  bytes.writeUInt8(LONG_NAMES + name.charCodeAt(0), 0);
+  bytes.writeUInt32BE(database, name.length);
+  return bytes.toString('latin1');
+}

@@ -1,0 +1,265 @@
+/**
+ * Transaction wrapper for a session that uses temporary tables. Operations on temporary tables go to the session's own
+ * store, which answers synchronously and takes no locks. All other operations go to the cluster transaction.
+ *
+ * Both commit and roll back together. The store's commit cannot fail, so it runs after the cluster transaction has
+ * committed.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import { unpacked } from '../../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import type {
+  SkipLockedOptions,
+  SkipLockedResult,
+  KvCursor,
+  KvKeySet,
+  KvMark,
+  KvReads,
+  LeaderReads,
+  LockOptions,
+  LockedRow,
+  NewFence,
+  RowProgram,
+  ScanOptions,
+  SessionTxn,
+  SetAside,
+  TableFence,
+  TxnStatement,
+} from '../../../src/base/kv/kv-client.ts';
+import type { TableUse } from '../../../src/base/kv/lock-queue.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { scanIn, valueIn } from '../../catalog/temporary/temporary-rows.ts';
+import type { TemporaryMark, TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import { queryCanceled } from '../../errors/sql-error.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+
+type Fence = TableFence | undefined;
+type Value = Uint8Array | undefined;
+
+/**
+ * A rollback point in both the cluster transaction and the temporary store. If `own` is missing, the mark predates all
+ * changes to temporary objects.
+ */
+interface CombinedMark extends KvMark {
+  readonly own?: TemporaryMark;
+}
+
+function isTemporaryTable(table: Fence): boolean {
+  return table !== undefined && isTemporaryId(table.tableId);
+}
+
+export class TemporaryTxn implements SessionTxn {
+  readonly atLeaders: LeaderReads;
+  readonly #txn: SessionTxn;
+  readonly #store: TemporaryStore;
+  /** After commit or rollback, the store may belong to the session's next transaction and must not be changed. */
+  #hasEnded = false;
+
+  constructor(txn: SessionTxn, store: TemporaryStore) {
+    this.#txn = txn;
+    this.#store = store;
+    const { atLeaders } = txn;
+    this.atLeaders = {
+      maySpread: (span) =>
+        !isTemporaryId(tableIdOf(span.start) ?? 0) && atLeaders?.maySpread(span) === true,
+      scan: (spans, table, program) => must(atLeaders).scan(spans, table, program),
+    };
+  }
+
+  // -- rows ---------------------------------------------------------------------------------------------------
+
+  get(key: Key, table: Fence, filter?: ReadFilter): MaybePromise<Value> {
+    return isTemporaryTable(table) ? this.#store.rows.get(key) : this.#txn.get(key, table, filter);
+  }
+
+  getMany(keys: readonly Key[], table: Fence, filter?: ReadFilter): MaybePromise<readonly Value[]> {
+    if (!isTemporaryTable(table)) return this.#txn.getMany(keys, table, filter);
+    return keys.map((key) => this.#store.rows.get(key));
+  }
+
+  haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
+    if (!isTemporaryTable(table)) return this.#txn.haveRows(keys, table);
+    return keys.map((key) => this.#store.rows.get(key) !== undefined);
+  }
+
+  wrote(key: Key): boolean {
+    return isTemporaryId(tableIdOf(key) ?? 0) ? this.#store.wrote(key) : this.#txn.wrote(key);
+  }
+
+  scan(span: Span, table: Fence, options?: ScanOptions): KvCursor {
+    if (!isTemporaryTable(table)) return this.#txn.scan(span, table, options);
+    return scanIn(this.#store.rows.state(), span, options);
+  }
+
+  view(): KvReads {
+    const reads = this.#txn.view();
+    const state = this.#store.rows.state();
+    return {
+      get: (key, table) => (isTemporaryTable(table) ? valueIn(state, key) : reads.get(key, table)),
+      getMany: (keys, table) =>
+        isTemporaryTable(table)
+          ? keys.map((key) => valueIn(state, key))
+          : reads.getMany(keys, table),
+      scan: (span, table, options) =>
+        isTemporaryTable(table) ? scanIn(state, span, options) : reads.scan(span, table, options),
+    };
+  }
+
+  lock(keys: readonly Key[], table: Fence, options: LockOptions): MaybePromise<LockedRow[]> {
+    if (!isTemporaryTable(table)) return this.#txn.lock(keys, table, options);
+    const all = [...keys, ...(options.alsoRead ?? [])];
+    return all.map((key) => ({ key, value: this.#store.rows.get(key) }));
+  }
+
+  lockSkipLocked(
+    keys: readonly Key[],
+    table: Fence,
+    options: SkipLockedOptions,
+  ): MaybePromise<SkipLockedResult> {
+    if (!isTemporaryTable(table)) return this.#txn.lockSkipLocked(keys, table, options);
+    const taken: number[] = [];
+    let tried = 0;
+    for (; tried < keys.length && taken.length < options.limit; tried++) {
+      const value = this.#store.rows.get(must(keys[tried]));
+      if (value !== undefined && options.accepts?.(tried, value) !== false) taken.push(tried);
+    }
+    return { taken, tried };
+  }
+
+  put(key: Key, value: Uint8Array, table: Fence): MaybePromise<void> {
+    if (!isTemporaryTable(table)) return this.#txn.put(key, value, table);
+    this.#write(key, value);
+    return undefined;
+  }
+
+  delete(key: Key, table: Fence): MaybePromise<void> {
+    if (!isTemporaryTable(table)) return this.#txn.delete(key, table);
+    this.#write(key, undefined);
+    return undefined;
+  }
+
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+    if (!isTemporaryTable(table)) return this.#txn.putPacked(part, table);
+    for (const { key, value } of unpacked(part)) this.#write(key, value);
+    return undefined;
+  }
+
+  #write(key: Key, value: Value): void {
+    if (this.#hasEnded) throw queryCanceled();
+    this.#store.put(key, value);
+  }
+
+  async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
+    if (!isTemporaryTable(fence)) await this.#txn.bumpFence(fence, options);
+  }
+
+  async lockTable(tableId: number, options: LockOptions): Promise<void> {
+    if (!isTemporaryId(tableId)) await this.#txn.lockTable(tableId, options);
+  }
+
+  // -- rollback points, commit and rollback -------------------------------------------------------------------
+
+  mark(): CombinedMark {
+    return { ...this.#txn.mark(), own: this.#store.mark() };
+  }
+
+  rollbackTo(mark: CombinedMark): void {
+    this.#txn.rollbackTo(mark);
+    if (!this.#hasEnded) this.#store.rollbackTo(mark.own);
+  }
+
+  restart(mark: CombinedMark): Promise<void> {
+    if (!this.#hasEnded) this.#store.rollbackTo(mark.own);
+    return this.#txn.restart(mark);
+  }
+
+  async beginReplay(): Promise<SetAside> {
+    const inCluster = await this.#txn.beginReplay();
+    if (this.#hasEnded) return inCluster;
+    const own = this.#store.setAside();
+    return {
+      keep: () => inCluster.keep(),
+      undo: () => {
+        inCluster.undo();
+        this.#store.rollbackTo(own);
+      },
+    };
+  }
+
+  commit(mayReplay?: boolean): MaybePromise<Timestamp> {
+    return thenMaybe(this.#txn.commit(mayReplay), (timestamp) => {
+      if (!this.#hasEnded) this.#store.commit();
+      this.#hasEnded = true;
+      return timestamp;
+    });
+  }
+
+  rollback(): void {
+    this.#txn.rollback();
+    if (!this.#hasEnded) this.#store.rollback();
+    this.#hasEnded = true;
+  }
+
+  // -- delegated to the cluster transaction -------------------------------------------------------------------
+
+  get txnId(): string {
+    return this.#txn.txnId;
+  }
+
+  get hasWrites(): boolean {
+    return this.#txn.hasWrites;
+  }
+
+  get snapshotTs(): Timestamp | undefined {
+    return this.#txn.snapshotTs;
+  }
+
+  get readCount(): number {
+    return this.#txn.readCount;
+  }
+
+  pinSnapshot(): MaybePromise<Timestamp> {
+    return this.#txn.pinSnapshot();
+  }
+
+  beginStatement(statement: TxnStatement): void {
+    this.#txn.beginStatement(statement);
+  }
+
+  tableUses(): readonly TableUse[] {
+    return this.#txn.tableUses();
+  }
+
+  putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
+    return this.#txn.putUnchanged(parts, table);
+  }
+
+  newKeySet(): KvKeySet | undefined {
+    return this.#txn.newKeySet?.();
+  }
+
+  mayDefer(table: TableFence): boolean {
+    return this.#txn.mayDefer(table);
+  }
+
+  tryDefer(program: RowProgram): boolean {
+    return this.#txn.tryDefer(program);
+  }
+
+  whenUnlocked(): MaybePromise<void> {
+    return this.#txn.whenUnlocked();
+  }
+
+  forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void {
+    this.#txn.forgetReads(mark, within);
+  }
+
+  listenTo(signal: AbortSignal): void {
+    this.#txn.listenTo(signal);
+  }
+}

@@ -1,0 +1,359 @@
+/**
+ * A transaction block: one transaction of a session, with its `KvTxn`, its savepoints and its view of the catalog. An
+ * explicit block runs from BEGIN to COMMIT or ROLLBACK. An implicit block covers one autocommit statement or one
+ * multi-statement message. A block belongs to one session and runs one statement at a time.
+ *
+ * A failed block keeps its `KvTxn` if it has a savepoint to roll back to, whatever the error was. This is safe because
+ * COMMIT still detects changes to the data that the block has read.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { SessionTxn, SetAside } from '../../../src/base/kv/kv-client.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
+import { DeferredConstraints } from '../../exec/constraints/deferred-constraints.ts';
+import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { AdvisoryLocks } from './advisory-locks.ts';
+import type { BlockLog } from '../conflicts/block-log.ts';
+import type { StatementAdvisor } from '../conflicts/statement-advisor.ts';
+import type { Notifications } from '../notifications/notifications.ts';
+import type { SessionPortals } from '../state/session-portals.ts';
+import type {
+  ReportedTransaction,
+  ExportedSnapshot,
+  TableLock,
+} from '../activity/known-session.ts';
+import type { Settings, SettingsMark } from '../settings/settings.ts';
+import { ChangeCounts } from '../../statistics/change-counts.ts';
+import type { TransactionModes } from '../../parser/ast/ast-statement.ts';
+import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import { TemporaryTxn } from './temporary-txn.ts';
+import type { SessionMemory } from '../state/session-memory.ts';
+import { bytesSince } from '../settings/settings.ts';
+import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
+import { startOutsideBlock } from './block-marks.ts';
+
+const SAVEPOINTS_MAX = 10000;
+const SAVEPOINT_BYTES = 512;
+const NO_LOCKS: readonly TableLock[] = [];
+
+export class TransactionBlock {
+  /** True if BEGIN started the block. False for a multi-statement message or an autocommit statement. */
+  isExplicit: boolean;
+  isReadOnly: boolean;
+  isFailed = false;
+  /**
+   * True while only statements that read no data have run, such as BEGIN, SET, SHOW and SAVEPOINT. Such a block can be
+   * restarted without the client noticing.
+   */
+  isFresh = true;
+  /** The value of `now()`, in Unix milliseconds. */
+  readonly startMs: number;
+  /** The timestamp of a historical read (AS OF SYSTEM TIME). Undefined if the block reads current data. */
+  readonly asOf: Timestamp | undefined;
+  /** Do not keep this reference beyond one statement, because `useTemporary` replaces it. */
+  txn: SessionTxn;
+  readonly catalog: TxnCatalog;
+  /** Changed rows per table, including changes that were rolled back to a savepoint. */
+  changes = new ChangeCounts();
+  /** Locks taken with LOCK TABLE. */
+  tableLocks: readonly TableLock[] = NO_LOCKS;
+  /** The value of `pg_current_xact_id()`. It is assigned on first use. */
+  number: bigint | undefined;
+  /** The snapshot that other transactions can import until this one ends. */
+  exported: ExportedSnapshot | undefined;
+  /** IDs of the routines whose cached version has been confirmed as the newest during this block. */
+  routinesInForce: Set<number> | undefined;
+  /** The transaction modes inherited through COMMIT AND CHAIN or ROLLBACK AND CHAIN. */
+  chainedModes: TransactionModes | undefined;
+  /**
+   * A helper block in which row security policies read current data while this block does historical reads. See
+   * `SessionContext.presentBlock`.
+   */
+  present: TransactionBlock | undefined;
+  /** The statements that a replay would run. Undefined before the first query, or if the block is not recorded. */
+  log: BlockLog | undefined;
+  /** The advisor of the block's last data statement, which is the context of the next one. */
+  lastAdvisor: StatementAdvisor | undefined;
+  /** The cluster transaction inside `txn`, without the session's temporary objects. */
+  readonly #clusterTxn: SessionTxn;
+  #deferred: DeferredConstraints | undefined;
+  /** The settings that ROLLBACK restores. */
+  readonly settingsAtBegin: SettingsMark;
+  readonly #advisory: AdvisoryLocks;
+  readonly #portals: SessionPortals;
+  readonly #portalsAtBegin: number;
+  readonly #notifications: Notifications;
+  readonly #memory: SessionMemory;
+  readonly #deferredPorts: DeferredPorts;
+  #savepoints: SavepointRecord[] = [];
+
+  constructor(
+    parts: {
+      readonly txn: SessionTxn;
+      readonly catalog: TxnCatalog;
+      readonly startMs: number;
+      readonly advisory: AdvisoryLocks;
+      readonly portals: SessionPortals;
+      readonly notifications: Notifications;
+      readonly memory: SessionMemory;
+      readonly deferredPorts: DeferredPorts;
+    },
+    settingsAtBegin: SettingsMark,
+    modes: Pick<TransactionBlock, 'isExplicit' | 'isReadOnly' | 'asOf'>,
+  ) {
+    this.txn = this.#clusterTxn = parts.txn;
+    this.catalog = parts.catalog;
+    this.startMs = parts.startMs;
+    this.#advisory = parts.advisory;
+    this.#portals = parts.portals;
+    this.#portalsAtBegin = parts.portals.count;
+    this.#notifications = parts.notifications;
+    this.#memory = parts.memory;
+    this.#deferredPorts = parts.deferredPorts;
+    this.settingsAtBegin = settingsAtBegin;
+    this.isExplicit = modes.isExplicit;
+    this.isReadOnly = modes.isReadOnly;
+    this.asOf = modes.asOf;
+  }
+
+  /** Extends the transaction to cover the session's temporary objects. Call it before using or creating one. */
+  useTemporary(store: TemporaryStore): void {
+    if (this.txn instanceof TemporaryTxn) return;
+    this.txn = new TemporaryTxn(this.txn, store);
+    this.catalog.switchTxn(this.txn);
+  }
+
+  /** Returns the summary of this transaction that other sessions can see. */
+  seen(): ReportedTransaction {
+    const { txn, tableLocks } = this;
+    return {
+      id: txn.txnId,
+      uses: txn.tableUses(),
+      tableLocks,
+      hasChanges: txn.hasWrites,
+      exported: this.exported,
+    };
+  }
+
+  get deferred(): DeferredConstraints {
+    this.#deferred ??= new DeferredConstraints(this.#deferredPorts);
+    return this.#deferred;
+  }
+
+  get hasUnchecked(): boolean {
+    return this.#deferred?.isEmpty === false;
+  }
+
+  get hasSavepoints(): boolean {
+    return this.#savepoints.length > 0;
+  }
+
+  /** Whether the block was read-only at its latest savepoint. Undefined if it has no savepoint. */
+  get wasReadOnlyAtSavepoint(): boolean | undefined {
+    return this.#savepoints.at(-1)?.isReadOnly;
+  }
+
+  savepoint(name: string, settings: Settings): void {
+    if (this.#savepoints.length >= SAVEPOINTS_MAX) {
+      throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'too many savepoints', {
+        hint: 'Release savepoints that are no longer needed.',
+      });
+    }
+    const earlier = this.#savepoints.at(-1)?.settings ?? this.settingsAtBegin;
+    const bytes = SAVEPOINT_BYTES + bytesSince(settings.mark(), earlier);
+    this.#memory.takeOrThrow(bytes, 'a savepoint');
+    this.#savepoints.push({ name, bytes, mark: this.txn.mark(), ...this.mark(settings) });
+  }
+
+  mark(settings: Settings): BlockMark {
+    return {
+      settings: settings.mark(),
+      isReadOnly: this.isReadOnly,
+      catalog: this.catalog.mark(),
+      advisoryCount: this.#advisory.count,
+      deferred: this.deferred.mark(),
+      portalCount: this.#portals.count,
+      notificationCount: this.#notifications.count,
+      tableLocks: this.tableLocks,
+    };
+  }
+
+  release(name: string, settings: Settings): void {
+    const index = this.#mustFind(name);
+    const savepoint = this.#savepoints[index];
+    this.#dropSavepoints(index);
+    // A READ ONLY mode that was set after the savepoint ends when the savepoint is released.
+    if (savepoint === undefined || savepoint.isReadOnly === this.isReadOnly) return;
+    this.isReadOnly = savepoint.isReadOnly;
+    settings.set('transaction_read_only', this.isReadOnly ? 'on' : 'off', true);
+  }
+
+  rollbackTo(name: string, settings: Settings): void {
+    const index = this.#mustFind(name);
+    const savepoint = this.#savepoints[index];
+    if (savepoint === undefined) return;
+    this.txn.rollbackTo(savepoint.mark);
+    // Only ALTER SEQUENCE reads a sequence's state within the transaction. Once that statement is rolled back, its read
+    // is dropped, so that a later `nextval` does not cause a serialization conflict.
+    this.txn.forgetReads(savepoint.mark, this.catalog.keys.span('sequences'));
+    this.rollbackSessionState(savepoint, settings);
+    this.#dropSavepoints(index + 1);
+    this.isFailed = false;
+  }
+
+  rollbackSessionState(mark: BlockMark, settings: Settings): void {
+    this.#advisory.releaseSince(mark.advisoryCount);
+    this.#portals.closeSince(mark.portalCount);
+    this.#notifications.undoSince(mark.notificationCount);
+    this.tableLocks = mark.tableLocks;
+    this.catalog.rollbackTo(mark.catalog);
+    this.deferred.rollbackTo(mark.deferred);
+    settings.rollbackTo(mark.settings);
+    this.isReadOnly = mark.isReadOnly;
+  }
+
+  /**
+   * Marks the block as failed. Writes and locks since the last savepoint are released now, without waiting for the
+   * client's ROLLBACK.
+   */
+  fail(): void {
+    this.isFailed = true;
+    const last = this.#savepoints.at(-1);
+    if (last === undefined) this.rollback();
+    else {
+      this.txn.rollbackTo(last.mark);
+      this.#advisory.releaseSince(last.advisoryCount);
+      this.#portals.closeSince(last.portalCount);
+      this.#notifications.undoSince(last.notificationCount);
+    }
+  }
+
+  rollback(): void {
+    this.exported = undefined;
+    this.txn.rollback();
+    this.#advisory.releaseSince(0);
+    this.#portals.closeSince(this.#portalsAtBegin);
+    this.#notifications.undoSince(0);
+  }
+
+  /** Waits until the row locks and advisory locks that this block released are available to other transactions. */
+  *whenUnlocked(): Steps<void> {
+    yield* wait(this.txn.whenUnlocked());
+    yield* wait(this.#advisory.whenReleased());
+  }
+
+  /**
+   * Takes over the savepoints of a block that is restarted before it did any work. They all point to the start of this
+   * block.
+   */
+  adopt(
+    from: TransactionBlock,
+    savepoints: readonly SavepointRecord[] = [...from.#savepoints],
+  ): void {
+    from.#dropSavepoints(0);
+    this.chainedModes = from.chainedModes;
+    const mark = this.txn.mark();
+    const catalog = this.catalog.mark();
+    const deferred = this.deferred.mark();
+    this.#savepoints = savepoints.map((savepoint) => {
+      // The other block has just given this memory back.
+      const bytes = this.#memory.take(savepoint.bytes) ? savepoint.bytes : 0;
+      return { ...savepoint, bytes, mark, catalog, deferred };
+    });
+  }
+
+  /** Returns the state of a block that is still fresh. */
+  start(settings: Settings): BlockStart {
+    const { isExplicit, isReadOnly } = this;
+    return {
+      ...startOutsideBlock(settings),
+      isExplicit,
+      isReadOnly,
+      savepoints: [...this.#savepoints],
+    };
+  }
+
+  /**
+   * Returns the block to its start for a replay, after `txn.beginReplay`. The block keeps its advisory locks and row
+   * locks. The replay's savepoints come after them, so a replayed ROLLBACK TO cannot release them.
+   */
+  beginReplay(start: BlockStart, settings: Settings): SetAside {
+    const { isExplicit, isReadOnly, isFresh, changes, tableLocks, catalog } = this;
+    const { isAtSnapshot } = catalog;
+    const [savepoints, deferred, oldSettings] = [this.#savepoints, this.#deferred, settings.mark()];
+    const advisoryCount = this.#advisory.count;
+    const notifications = this.#notifications.beginReplay();
+    const mark = this.txn.mark();
+    this.#savepoints = start.savepoints.map((each) => ({ ...each, mark, advisoryCount, bytes: 0 }));
+    this.#deferred = this.routinesInForce = undefined;
+    [this.isExplicit, this.isReadOnly, this.isFresh] = [start.isExplicit, start.isReadOnly, true];
+    [this.changes, this.tableLocks] = [new ChangeCounts(), NO_LOCKS];
+    catalog.useNewest();
+    settings.rollbackTo(start.settings);
+    const showCustom = settings.hideCustomSince(start.customCount);
+    return {
+      keep: () => {
+        showCustom();
+        this.isFresh = isFresh;
+        notifications.keep();
+        deferred?.close();
+        this.#advisory.releaseFirst(advisoryCount);
+        // A later ROLLBACK TO must release the row locks that the old run took after the savepoint.
+        this.#savepoints = this.#savepoints.map((each, i) => ({
+          ...each,
+          mark: { ...each.mark, lockCount: (savepoints[i] ?? each).mark.lockCount },
+          advisoryCount: each.advisoryCount - advisoryCount,
+        }));
+        for (const { bytes } of savepoints) this.#memory.giveBack(bytes);
+      },
+      undo: () => {
+        showCustom();
+        notifications.undo();
+        this.#deferred?.close();
+        this.#advisory.releaseSince(advisoryCount);
+        this.#dropSavepoints(0);
+        [this.#savepoints, this.#deferred] = [savepoints, deferred];
+        [this.isExplicit, this.isReadOnly, this.isFresh] = [isExplicit, isReadOnly, isFresh];
+        [this.changes, this.tableLocks] = [changes, tableLocks];
+        if (isAtSnapshot) catalog.useSnapshot();
+        else catalog.useNewest();
+        settings.rollbackTo(oldSettings);
+      },
+    };
+  }
+
+  /** Releases the block's memory after it has committed or rolled back. */
+  releaseMemory(): void {
+    if (this.#savepoints.length > 0) this.#dropSavepoints(0);
+    this.#deferred?.close();
+    this.log?.close();
+    this.endPresent();
+  }
+
+  /**
+   * Ends the helper block `present`, so that the next policy that reads a table takes a new snapshot. Changes to
+   * temporary tables stay with this block.
+   */
+  endPresent(): void {
+    if (this.present === undefined) return;
+    this.present.#clusterTxn.rollback();
+    this.present.releaseMemory();
+    this.present = undefined;
+  }
+
+  #dropSavepoints(from: number): void {
+    for (const { bytes } of this.#savepoints.splice(from)) this.#memory.giveBack(bytes);
+  }
+
+  #mustFind(name: string): number {
+    const index = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
+    if (index >= 0) return index;
+    throw new SqlError(
+      SQLSTATE.INVALID_SAVEPOINT_SPECIFICATION,
+      `savepoint "${name}" does not exist`,
+    );
+  }
+}
