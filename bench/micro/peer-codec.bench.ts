@@ -3,7 +3,6 @@
  * commit.
  */
 import { bench, describe } from 'vitest';
-import { RANGE_CODEC } from '../../cluster/protocol/range-codec.ts';
 import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { TxnId } from '../../src/base/ids.ts';
@@ -12,6 +11,7 @@ import { pointSpan } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountRow } from './accounts.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 
 const codec = codecOf(ACCOUNTS_TABLE);
 const row = accountRow(654_321);
@@ -69,13 +69,13 @@ describe('requests between nodes', () => {
   for (const [name, request] of Object.entries(requests)) {
     bench(`${name}: encode`, () => {
       out.reset();
-      RANGE_CODEC.request.write(out, request);
+      MESSAGES.range.request.write(out, request);
     });
     out.reset();
-    RANGE_CODEC.request.write(out, request);
+    MESSAGES.range.request.write(out, request);
     const bytes = out.copy();
     bench(`${name}: decode`, () => {
-      RANGE_CODEC.request.read(new ByteReader(bytes));
+      MESSAGES.range.request.read(new ByteReader(bytes));
     });
   }
   const reply: RangeReply = {
@@ -85,6 +85,6 @@ describe('requests between nodes', () => {
   };
   bench('values: encode', () => {
     out.reset();
-    RANGE_CODEC.answer.write(out, reply);
+    MESSAGES.range.reply.write(out, reply);
   });
 });

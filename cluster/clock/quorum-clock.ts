@@ -37,17 +37,7 @@ import type { Acceptors } from './acceptors.ts';
 import { allAcceptors, isQuorum } from './acceptors.ts';
 import type { ClockCeiling } from './clock-ceiling.ts';
 import type { Hlc } from './hlc.ts';
-
-export interface RoundRequest {
-  readonly round: number;
-  /** The timestamp to publish, or 0 for a plain gather. */
-  readonly ts: Timestamp;
-}
-
-export interface RoundAnswer {
-  readonly round: number;
-  readonly ts: Timestamp;
-}
+import type { RoundAnswer, RoundRequest } from '../protocol/bodies/clock-rounds.ts';
 
 export interface ClockPeers {
   sendRound(to: NodeId, request: RoundRequest): void;

@@ -49,6 +49,7 @@ import { runAllAtLeader, runAtLeader } from './run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';
+import type { KvPeers } from '../../src/base/kv/peer-question.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -66,6 +67,7 @@ interface WholeCluster {
 
 export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
+  readonly peers: KvPeers;
   readonly #services: TxnServices;
   readonly #records: AdvisoryLockRecords;
   readonly #advisoryLockMonitor: AdvisoryLockMonitor;
@@ -78,6 +80,7 @@ export class ClusterKvClient implements KvClient {
   constructor(services: TxnServices, holdWatch: AdvisoryLockMonitor, whole: () => WholeCluster) {
     this.#whole = whole;
     this.nodeId = services.self;
+    this.peers = services.questions;
     this.#services = services;
     this.#records = new AdvisoryLockRecords(services);
     this.#advisoryLockMonitor = holdWatch;
@@ -101,24 +104,12 @@ export class ClusterKvClient implements KvClient {
     return areSpansUnchanged(this.#services, spans, { from, to, options });
   }
 
-  askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]> {
-    return this.#services.questions.ask(question, only);
-  }
-
-  askPeer(node: NodeId, question: unknown, timeoutMs?: number): Promise<unknown> {
-    return this.#services.questions.askOne(node, question, timeoutMs);
-  }
-
   leaderOf(k: Key): NodeId | undefined {
     const { router, replicas } = this.#services;
     const range = router.find(k).rangeId;
     // The router learns from replies, so it may not know yet that this node has become the leader.
     if (replicas.leads(range)) router.noteLeader(range, this.nodeId);
     return router.leaderOf(range);
-  }
-
-  onQuestion(answerer: (question: unknown) => unknown): void {
-    this.#services.questions.answerWith(answerer);
   }
 
   begin(options: BeginOptions): SessionTxn {

@@ -1,42 +1,46 @@
-/**
- * Broadcasts requests from the SQL layer to the other nodes, for example to list their sessions or to terminate one.
- */
+/** Carries the questions of the SQL layer between nodes. They all travel as one message, and differ in their `kind`. */
 import type { NodeId } from '../../src/base/ids.ts';
+import type { KvPeers, PeerQuestion } from '../../src/base/kv/peer-question.ts';
+import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
+import { msgpack } from '../transport/body-codec.ts';
 import type { Transport } from '../transport/transport.ts';
 
-const METHOD = 'sessions.ask';
-/** A node that has not replied within this time is left out of the result. */
-const ANSWER_MAX_MS = 500;
-
-export type Answerer = (question: unknown) => unknown;
-
-export class PeerQuestions {
+export class PeerQuestions implements KvPeers {
   readonly #transport: Transport;
   readonly #peers: () => readonly NodeId[];
-  #answerer: Answerer = () => undefined;
+  readonly #answers = new Map<string, (request: object) => unknown>();
 
   constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
     this.#peers = peers;
-    transport.register(METHOD, (question) => this.#answerer(question));
-  }
-
-  answerWith(answerer: Answerer): void {
-    this.#answerer = answerer;
-  }
-
-  /** Returns the node's reply, or undefined if none arrives in time. Never rejects. */
-  askOne(node: NodeId, question: unknown, timeoutMs = ANSWER_MAX_MS): Promise<unknown> {
-    return this.#transport.call(node, METHOD, question, { timeoutMs }).catch(() => undefined);
-  }
-
-  /** Asks all peers, or just `only`, and returns the replies that arrive in time. Never rejects. */
-  async ask(question: unknown, only?: NodeId): Promise<readonly unknown[]> {
-    const peers = this.#peers().filter((peer) => peer === (only ?? peer));
-    const asked = peers.map((peer) =>
-      this.#transport.call(peer, METHOD, question, { timeoutMs: ANSWER_MAX_MS }),
+    transport.register(MESSAGES.sqlQuestion, (request) =>
+      this.#answers.get(request.kind)?.(request),
     );
-    const answers = await Promise.allSettled(asked);
-    return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
+  }
+
+  askPeer<Request extends object, Reply>(
+    node: NodeId,
+    question: PeerQuestion<Request, Reply>,
+    request: Request,
+  ): Promise<Reply | undefined> {
+    const { kind, since, timeoutMs = MESSAGES.sqlQuestion.timeoutMs } = question;
+    const message = { ...MESSAGES.sqlQuestion, since, timeoutMs, reply: msgpack<Reply>() };
+    return this.#transport.ask(node, message, { kind, ...request });
+  }
+
+  async askPeers<Request extends object, Reply>(
+    question: PeerQuestion<Request, Reply>,
+    request: Request,
+  ): Promise<readonly Reply[]> {
+    const asked = this.#peers().map((peer) => this.askPeer(peer, question, request));
+    return (await Promise.all(asked)).filter((reply) => reply !== undefined);
+  }
+
+  onQuestion<Request extends object, Reply>(
+    question: PeerQuestion<Request, Reply>,
+    answer: (request: Request) => MaybePromise<Reply>,
+  ): void {
+    this.#answers.set(question.kind, answer as (request: object) => unknown);
   }
 }

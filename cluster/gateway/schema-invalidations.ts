@@ -10,16 +10,10 @@ import type { NodeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { SchemaListener, TableFence } from '../../src/base/kv/kv-client.ts';
 import type { Transport } from '../transport/transport.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
-const METHOD = 'schema.changed';
-/** How long a schema change waits for each peer. A slower peer detects the change through the schema fences. */
-const BROADCAST_TIMEOUT_MS = 1000;
 /** Number of recently changed objects that are remembered for `changedSince`. */
 const RECENT_MAX = 1000;
-
-interface Invalidation {
-  readonly tables: readonly TableFence[];
-}
 
 export class SchemaInvalidations {
   readonly #transport: Transport;
@@ -33,8 +27,7 @@ export class SchemaInvalidations {
     this.#now = now;
     this.#transport = transport;
     this.#peers = peers;
-    transport.register(METHOD, async (body) => {
-      const { tables } = body as Invalidation;
+    transport.register(MESSAGES.schemaChanged, async ({ tables }): Promise<true> => {
       this.#remember(tables);
       await Promise.all(tables.map((table) => this.#notifyListeners(table)));
       return true;
@@ -75,13 +68,6 @@ export class SchemaInvalidations {
    */
   async broadcast(tables: readonly TableFence[]): Promise<void> {
     this.#remember(tables);
-    const invalidations: Invalidation = { tables };
-    await Promise.allSettled(
-      this.#peers().map((peer) => {
-        return this.#transport.call(peer, METHOD, invalidations, {
-          timeoutMs: BROADCAST_TIMEOUT_MS,
-        });
-      }),
-    );
+    await this.#transport.askAll(this.#peers(), MESSAGES.schemaChanged, { tables });
   }
 }

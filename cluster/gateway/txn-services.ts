@@ -23,6 +23,7 @@ import type { SchemaInvalidations } from './schema-invalidations.ts';
 import type { LocalVersions } from './unchanged-rows.ts';
 import type { WakeUps } from './locks/wake-ups.ts';
 import type { LocalReplicas } from './reads/follower-reads.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
@@ -90,4 +91,4 @@ export const MOVES_MAX = 50;
 export const MOVED_PAUSE_MS = 5;
 
 /** The timeout for a range request that may wait for replication, but not for a lock. */
-export const REQUEST_TIMEOUT_MS = 8000;
+export const REQUEST_TIMEOUT_MS = MESSAGES.range.timeoutMs;

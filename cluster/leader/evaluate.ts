@@ -22,6 +22,7 @@ import { runAndCommit } from './eval-run.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 import { WAIT_MAX_MS, moved, notLeader } from './replies.ts';
+import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 
 export function evaluate(
   replica: Replica,
@@ -37,7 +38,7 @@ export function evaluate(
     return waitForLeader(replica, leader, request, cancellation);
   }
   if (
-    !IS_ANY_GENERATION.has(request.kind) &&
+    REQUEST_TRAITS[request.kind].generation === 'current' &&
     request.generation !== replica.state.descriptor.generation
   ) {
     return moved(replica);
@@ -49,21 +50,6 @@ export function evaluate(
 function isLatestRead(request: RangeRequest): boolean {
   return (request.kind === 'get' || request.kind === 'scan') && request.ts === 0;
 }
-
-/**
- * The request kinds that are dispatched even if the range has split or merged since they were sent. Most concern one
- * commit attempt, or one transaction's locks.
- */
-const IS_ANY_GENERATION: ReadonlySet<RangeRequest['kind']> = new Set([
-  'prepare',
-  'vote',
-  'resolve',
-  'forget',
-  'release',
-  'unlock',
-  'blockers',
-  'describe',
-]);
 
 function dispatch(
   replica: Replica,

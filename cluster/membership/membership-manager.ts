@@ -6,9 +6,9 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Env } from '../../src/base/env/env.ts';
 import type { Transport } from '../transport/transport.ts';
-import { TransportError } from '../transport/transport.ts';
 import type { MembershipRecord } from './membership-record.ts';
 import { decodeMembership } from './membership-record.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface MembershipManagerPorts {
   readonly env: Env;
@@ -23,9 +23,6 @@ export interface MembershipManagerPorts {
   readonly onFatal: (error: unknown) => void;
 }
 
-const METHOD = 'roster.tell';
-const SEND_TIMEOUT_MS = 2000;
-
 export class MembershipManager {
   readonly #ports: MembershipManagerPorts;
   #current: MembershipRecord;
@@ -39,9 +36,9 @@ export class MembershipManager {
     this.#ports = ports;
     this.#current = membership;
     this.#peers = this.#peersIn(membership);
-    ports.transport.register(METHOD, (body) => {
+    ports.transport.register(MESSAGES.membershipRecord, (body) => {
       // The sender may not be waiting for the reply, so do not throw. `adopt` already treats a failed save as fatal.
-      return this.adopt(body as MembershipRecord).then(ports.isVotingMember, () => false);
+      return this.adopt(body).then(ports.isVotingMember, () => false);
     });
     ports.transport.onPeerChange((peer) => this.#sentVersions.delete(peer));
   }
@@ -96,14 +93,9 @@ export class MembershipManager {
   async confirmAt(node: NodeId): Promise<boolean> {
     const { self, transport, isVotingMember } = this.#ports;
     if (node === self) return this.#saved.then(isVotingMember);
-    try {
-      const options = { timeoutMs: SEND_TIMEOUT_MS };
-      return (await transport.call(node, METHOD, this.#current, options)) === true;
-    } catch (error) {
-      if (!(error instanceof TransportError)) throw error;
-      this.#sentVersions.delete(node);
-      return false;
-    }
+    const isConfirmed = await transport.ask(node, MESSAGES.membershipRecord, this.#current);
+    if (isConfirmed === undefined) this.#sentVersions.delete(node);
+    return isConfirmed === true;
   }
 
   #sendToPeers(): void {

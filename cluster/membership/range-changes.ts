@@ -3,7 +3,6 @@
  * automatically finish changes that a failed node or an earlier leader left incomplete.
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
@@ -18,6 +17,8 @@ import type { MovePorts } from './range-move.ts';
 import { moveRange, settleReplicas } from './range-move.ts';
 import type { MembershipAdmin } from './membership-admin.ts';
 import type { Env } from '../../src/base/env/env.ts';
+import type { ChangeRequest } from '../protocol/bodies/placement.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface RangeChangesPorts extends MovePorts {
   readonly env: Env;
@@ -27,13 +28,7 @@ export interface RangeChangesPorts extends MovePorts {
   readonly admin: MembershipAdmin;
 }
 
-type ChangeRequest =
-  | { readonly kind: 'move'; readonly range: RangeDescriptor; readonly voters: readonly NodeId[] }
-  | { readonly kind: 'merge'; readonly range: RangeDescriptor; readonly right: RangeDescriptor }
-  | { readonly kind: 'thaw'; readonly range: RangeDescriptor; readonly merge: Timestamp };
-
-const METHOD = 'range.change';
-const TIMEOUTS_MS = { move: 1_800_000, merge: 30_000, thaw: 2000 } as const;
+const TIMEOUTS_MS = { move: MESSAGES.rangeChange.timeoutMs, merge: 30_000, thaw: 2000 } as const;
 const NOT_LED = 'the node no longer leads the range';
 
 export class RangeChanges {
@@ -41,7 +36,7 @@ export class RangeChanges {
 
   constructor(ports: RangeChangesPorts) {
     this.#ports = ports;
-    ports.transport.register(METHOD, (order) => this.#carryOut(order as ChangeRequest));
+    ports.transport.register(MESSAGES.rangeChange, (order) => this.#carryOut(order));
   }
 
   /**
@@ -95,7 +90,7 @@ export class RangeChanges {
       await admin.leaveBootstrapVersion();
       if (leader === self) return await this.#carryOut(order);
       const options = { timeoutMs: TIMEOUTS_MS[order.kind] };
-      return (await transport.call(leader, METHOD, order, options)) as string | undefined;
+      return await transport.call(leader, MESSAGES.rangeChange, order, options);
     } catch (error) {
       const isExpected =
         error instanceof TransportError ||

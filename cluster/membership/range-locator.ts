@@ -3,29 +3,14 @@
  * a key. So there is no central directory that could become outdated. A reply is only a hint about the present, but the
  * state that it reports was committed.
  */
-import type { NodeId } from '../../src/base/ids.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isNewer } from '../protocol/range-descriptor.ts';
-import type { LogPosition } from '../protocol/requests.ts';
 import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { LocatedReplica } from '../protocol/bodies/placement.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
-/** One replica's report of a range: its applied state, and the leader that it knows. */
-export interface LocatedReplica {
-  readonly descriptor: RangeDescriptor;
-  readonly applied: LogPosition;
-  readonly leader: NodeId | undefined;
-  /**
-   * The log position of the split entry that created the range. Set only until the range applies an entry of its own
-   * (RANGE-6).
-   */
-  readonly origin: LogPosition | undefined;
-}
-
-const METHOD = 'ranges.locate';
-const WITHIN_METHOD = 'ranges.within';
-const ANSWER_MAX_MS = 500;
 /** The maximum number of descriptors in one node's reply. */
 const DESCRIPTORS_MAX = 1000;
 
@@ -36,8 +21,8 @@ export class RangeLocator {
   constructor(transport: Transport, store: Store) {
     this.#transport = transport;
     this.#store = store;
-    transport.register(METHOD, (keys) => this.#localReports(keys as Key[]));
-    transport.register(WITHIN_METHOD, (span) => this.#localDescriptors(span as Span));
+    transport.register(MESSAGES.rangesLocate, (keys) => this.#localReports(keys));
+    transport.register(MESSAGES.rangesWithin, (span) => this.#localDescriptors(span));
   }
 
   /**
@@ -46,13 +31,10 @@ export class RangeLocator {
    */
   async locate(keys: readonly Key[]): Promise<(LocatedReplica | undefined)[]> {
     const transport = this.#transport;
-    const asked = transport
-      .peersUp()
-      .map((peer) => transport.call(peer, METHOD, keys, { timeoutMs: ANSWER_MAX_MS }));
+    const asked = transport.askAll(transport.peersUp(), MESSAGES.rangesLocate, keys);
     const newest = this.#localReports(keys);
-    for (const answer of await Promise.allSettled(asked)) {
-      if (answer.status === 'rejected') continue;
-      (answer.value as (LocatedReplica | undefined)[]).forEach((sighting, i) => {
+    for (const answer of await asked) {
+      answer?.forEach((sighting, i) => {
         if (sighting !== undefined && isLater(sighting, newest[i])) newest[i] = sighting;
       });
     }
@@ -65,13 +47,8 @@ export class RangeLocator {
    */
   async within(span: Span): Promise<readonly RangeDescriptor[]> {
     const transport = this.#transport;
-    const asked = transport
-      .peersUp()
-      .map((peer) => transport.call(peer, WITHIN_METHOD, span, { timeoutMs: ANSWER_MAX_MS }));
-    const told = (await Promise.allSettled(asked)).flatMap((answer) =>
-      answer.status === 'rejected' ? [] : (answer.value as RangeDescriptor[]),
-    );
-    return [...this.#localDescriptors(span), ...told];
+    const told = await transport.askAll(transport.peersUp(), MESSAGES.rangesWithin, span);
+    return [...this.#localDescriptors(span), ...told.flatMap((answer) => answer ?? [])];
   }
 
   #localDescriptors(span: Span): readonly RangeDescriptor[] {

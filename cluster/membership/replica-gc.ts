@@ -10,7 +10,8 @@ import type { NodeId } from '../../src/base/ids.ts';
 import { replicaNodesOf, isNewer } from '../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
-import type { RangeLocator, LocatedReplica } from './range-locator.ts';
+import type { RangeLocator } from './range-locator.ts';
+import type { LocatedReplica } from '../protocol/bodies/placement.ts';
 
 /** Maximum number of ranges checked in one pass. Later passes check the rest. */
 const RANGES_MAX = 256;

@@ -8,7 +8,6 @@ import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
-import type { NodeCall } from './node-calls.ts';
 import type { NodeKnowledge } from './node-knowledge.ts';
 import type { NodeView, RangeView, Step } from './planner/cluster-view.ts';
 import { rangesOf } from './planner/cluster-view.ts';
@@ -23,7 +22,7 @@ export interface ControllerPorts {
   readonly env: Env;
   readonly knowledge: NodeKnowledge;
   readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
-  readonly ask: NodeCall<SurveyRequest, SurveyResponse>;
+  readonly ask: (node: NodeId, request: SurveyRequest) => Promise<SurveyResponse | undefined>;
   /** Returns false while a node may be running the previous release, which supports neither moves nor merges. */
   readonly mayAct: () => boolean;
   readonly isAutomatic: (range: RangeId) => boolean;

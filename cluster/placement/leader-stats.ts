@@ -9,6 +9,7 @@ import type { Span } from '../../src/base/span.ts';
 import type { RangeRequest, Write } from '../protocol/requests.ts';
 import { KeySamples } from './key-samples.ts';
 import type { Traffic } from './split-choice.ts';
+import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 
 export interface RequestCounts {
   /** Number of requests per gateway node. */
@@ -42,25 +43,15 @@ export class LeaderStats {
 
   /** Counts a request if a client typically waits for it. Background requests, such as resolves, are ignored. */
   note(from: NodeId, request: RangeRequest): void {
-    switch (request.kind) {
-      case 'prepare':
-        if (!request.onePhase) this.#shared++;
-        this.#commits++;
-        break;
-      case 'run':
-        this.#commits++;
-        break;
-      case 'get':
-      case 'lock':
-        if (this.#readKeys.isDue()) this.#readKeys.note(request.keys.slice(0, SAMPLED_ROWS_MAX));
-        break;
-      case 'scan':
-        if (this.#readKeys.isDue()) this.#readKeys.note([], [request.span]);
-        break;
-      case 'revalidate':
-        break;
-      default:
-        return;
+    const { role } = REQUEST_TRAITS[request.kind];
+    if (role === 'other') return;
+    if (role === 'commit') this.#commits++;
+    if (request.kind === 'prepare') {
+      if (!request.onePhase) this.#shared++;
+    } else if (request.kind === 'get' || request.kind === 'lock') {
+      if (this.#readKeys.isDue()) this.#readKeys.note(request.keys.slice(0, SAMPLED_ROWS_MAX));
+    } else if (request.kind === 'scan' && this.#readKeys.isDue()) {
+      this.#readKeys.note([], [request.span]);
     }
     this.#requests.set(from, (this.#requests.get(from) ?? 0) + 1);
   }

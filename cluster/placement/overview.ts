@@ -10,13 +10,10 @@ import { KEY_MAX, KEY_MIN, pointSpan, spanContains, spansOverlap } from '../../s
 import type { NodeOverview, RangeOverview } from '../../src/base/kv/cluster-admin.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
-import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { replicaNodesOf, isSettled } from '../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { LedRangeTracker } from './led-range-tracker.ts';
-import type { CallPorts, NodeCall } from './node-calls.ts';
-import { nodeCall } from './node-calls.ts';
 import type { NodeKnowledge } from './node-knowledge.ts';
 import {
   isUnderReplicated,
@@ -26,8 +23,12 @@ import {
 } from './planner/replica-problems.ts';
 import { copiesOf } from './range-rules.ts';
 import { newestOf } from './survey.ts';
+import type { ReplicaReport } from '../protocol/bodies/placement.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { Transport } from '../transport/transport.ts';
 
-export interface OverviewPorts extends CallPorts {
+export interface OverviewPorts {
+  readonly transport: Transport;
   readonly store: Store;
   readonly kv: Pick<KvClient, 'listRanges'>;
   readonly roster: { readonly current: MembershipRecord };
@@ -35,32 +36,13 @@ export interface OverviewPorts extends CallPorts {
   readonly led: LedRangeTracker;
 }
 
-/** A node's status report for one of its replicas. */
-export interface ReplicaReport {
-  readonly descriptor: RangeDescriptor;
-  readonly leader: NodeId | undefined;
-  readonly isLedHere: boolean;
-  readonly hasMajority: boolean;
-  /** True if the range is under-replicated. Set by the leader, or by every replica if the range has no majority. */
-  readonly isShort: boolean;
-  readonly why: string | undefined;
-}
-
-/**
- * An undefined `span` requests all replicas. Otherwise the request is for replicas in the span that have a problem or
- * activity to report.
- */
-type ReportRequest = { readonly span: Span | undefined };
-
 const NO_LEADER = { leader: undefined, sizeBytes: undefined };
 
 export class Overview {
   readonly #ports: OverviewPorts;
-  readonly #requestReports: NodeCall<ReportRequest, readonly ReplicaReport[]>;
-
   constructor(ports: OverviewPorts) {
     this.#ports = ports;
-    this.#requestReports = nodeCall(ports, 'placement.explain', ({ span }: ReportRequest) => {
+    ports.transport.register(MESSAGES.placementExplain, ({ span }) => {
       const isAsked = ({ descriptor, why }: ReplicaReport): boolean =>
         span === undefined || (why !== undefined && spansOverlap(descriptor, span));
       return this.explain().filter(isAsked);
@@ -143,10 +125,10 @@ export class Overview {
     const nodes = [...this.#ports.knowledge.nodes().values()];
     const down = nodes.flatMap(({ id, health }) => (health === 'up' ? [] : id));
     if (down.length === 0) return [];
-    const up = nodes.filter(({ health }) => health === 'up');
-    const answers = await Promise.all(
-      up.map(({ id }) => this.#requestReports(id, { span: undefined })),
-    );
+    const up = nodes.flatMap(({ id, health }) => (health === 'up' ? id : []));
+    const answers = await this.#ports.transport.askAll(up, MESSAGES.placementExplain, {
+      span: undefined,
+    });
     if (answers.includes(undefined)) return [];
     const had = newestOf(answers.flatMap((answer) => answer ?? []));
     const why = describeNoLiveReplica(down);
@@ -160,7 +142,7 @@ export class Overview {
   /** Collects reports from all nodes and returns one per range, preferring the leader's report. */
   async #collectReports(span: Span | undefined): Promise<readonly ReplicaReport[]> {
     const ids = this.#ports.knowledge.memberIds();
-    const answers = await Promise.all(ids.map((id) => this.#requestReports(id, { span })));
+    const answers = await this.#ports.transport.askAll(ids, MESSAGES.placementExplain, { span });
     const all = answers.flatMap((answer) => answer ?? []);
     return newestOf(all.sort((a, b) => Number(b.isLedHere) - Number(a.isLedHere)));
   }

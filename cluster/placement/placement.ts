@@ -3,7 +3,7 @@
  * leadership to better nodes (`leader-manager.ts`), and answers the controller's requests. While it leads the first
  * range, it also runs the controller (`controller.ts`). The SQL layer administers the cluster through this class.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../src/base/ids.ts';
 import type { Span } from '../../src/base/span.ts';
 import { KEY_MIN } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';
@@ -26,11 +26,9 @@ import type { DiskSpace } from './disk-space.ts';
 import { availableBytes } from './disk-space.ts';
 import { LeaderManager } from './leader-manager.ts';
 import { LedRangeTracker, PERIOD_MS } from './led-range-tracker.ts';
-import type { NodeCall } from './node-calls.ts';
-import { nodeCall } from './node-calls.ts';
 import type { KnowledgePorts } from './node-knowledge.ts';
 import { NodeKnowledge } from './node-knowledge.ts';
-import type { ReplicaReport } from './overview.ts';
+import type { ReplicaReport } from '../protocol/bodies/placement.ts';
 import { Overview } from './overview.ts';
 import type { RangeView, Step } from './planner/cluster-view.ts';
 import { MERGE_SIZE_FRACTION } from './planner/merges.ts';
@@ -39,6 +37,7 @@ import type { SurveyResponse, SurveyRequest } from './survey.ts';
 import { SurveyResponder } from './survey.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { RangeFacts } from './range-facts.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfterMs'> {
   readonly env: Env;
@@ -55,11 +54,6 @@ export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfte
   readonly disk: () => DiskSpace;
 }
 
-interface LeaderTransfer {
-  readonly range: RangeId;
-  readonly to: NodeId;
-}
-
 /** Pause between controller rounds. The shorter pause applies while steps are in progress. */
 const ROUND_MS = 2000;
 const ROUND_ACTIVE_MS = 250;
@@ -73,9 +67,6 @@ export class Placement implements ClusterAdmin {
   readonly #overview: Overview;
   readonly #sizes: SpanSizes;
   readonly #surveyResponder: SurveyResponder;
-  readonly #requestSurvey: NodeCall<SurveyRequest, SurveyResponse>;
-  readonly #transferLeadership: NodeCall<LeaderTransfer, boolean>;
-  readonly #count: NodeCall<RangeId, number | undefined>;
   #controller: Controller | undefined;
 
   constructor(ports: PlacementPorts) {
@@ -100,18 +91,12 @@ export class Placement implements ClusterAdmin {
     this.#overview = new Overview({ ...ports, knowledge, led: this.#led });
     this.#sizes = new SpanSizes({ ...ports, signal });
     this.#surveyResponder = new SurveyResponder(Math.floor(env.clock.wallMs()));
-    this.#requestSurvey = nodeCall(ports, 'placement.survey', (asked: SurveyRequest) =>
-      this.#answer(asked),
-    );
-    this.#transferLeadership = nodeCall(
-      ports,
-      'placement.lead',
-      ({ range, to }: LeaderTransfer) => {
-        const group = store.group(range);
-        return group !== undefined && this.leaders.transferTo(group, to);
-      },
-    );
-    this.#count = nodeCall(ports, 'placement.count', (range: RangeId) => {
+    transport.register(MESSAGES.placementSurvey, (asked) => this.#answer(asked));
+    transport.register(MESSAGES.placementLead, ({ range, to }) => {
+      const group = store.group(range);
+      return group !== undefined && this.leaders.transferTo(group, to);
+    });
+    transport.register(MESSAGES.placementCount, (range) => {
       const group = store.group(range);
       return group && this.#led.count(group, settings.rangeBytes * MERGE_SIZE_FRACTION);
     });
@@ -175,7 +160,7 @@ export class Placement implements ClusterAdmin {
 
   /** Runs a controller round if this node leads the first range. Resolves to the pause in ms before the next call. */
   async #control(): Promise<number> {
-    const { env, store, admin, settings } = this.#ports;
+    const { env, store, transport, admin, settings } = this.#ports;
     const isLeading = (): boolean =>
       !this.#stopping.signal.aborted &&
       store.groupAt(KEY_MIN)?.replica.leaderState?.isServing === true;
@@ -187,7 +172,7 @@ export class Placement implements ClusterAdmin {
       env,
       settings,
       knowledge: this.#knowledge,
-      ask: this.#requestSurvey,
+      ask: (node, request) => transport.ask(node, MESSAGES.placementSurvey, request),
       mayAct: () => admin.isUpgraded(),
       isAutomatic: (range) => store.newestAt(autoSplitMarkerKey(range)) !== undefined,
       carryOut: (step) => this.#failureOf(this.#carryOut(step)),
@@ -200,13 +185,13 @@ export class Placement implements ClusterAdmin {
   }
 
   async #carryOut(step: Step): Promise<string | undefined> {
-    const { changes, kv } = this.#ports;
+    const { changes, kv, transport } = this.#ports;
     const { leader, descriptor } = step.range;
     if (!(await this.#areSmall(step.merging ?? [])))
       return 'the ranges were not confirmed to be small enough to merge';
     if (step.kind === 'move') return changes.move(leader, descriptor, step.voters);
     if (step.kind === 'lead') {
-      const isBegun = await this.#transferLeadership(leader, {
+      const isBegun = await transport.ask(leader, MESSAGES.placementLead, {
         range: descriptor.rangeId,
         to: step.to,
       });
@@ -224,11 +209,13 @@ export class Placement implements ClusterAdmin {
   }
 
   async #areSmall(ranges: readonly RangeView[]): Promise<boolean> {
+    const { transport, settings } = this.#ports;
     let bytes = 0;
     for (const { leader, descriptor } of ranges) {
-      bytes += (await this.#count(leader, descriptor.rangeId)) ?? Infinity;
+      bytes +=
+        (await transport.ask(leader, MESSAGES.placementCount, descriptor.rangeId)) ?? Infinity;
     }
-    return bytes < this.#ports.settings.rangeBytes * MERGE_SIZE_FRACTION;
+    return bytes < settings.rangeBytes * MERGE_SIZE_FRACTION;
   }
 
   /** Converts expected cluster errors into a failure reason, so that the controller retries the step later. */

@@ -8,10 +8,10 @@ import { intersectSpans } from '../../src/base/span.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { Store } from '../store/store.ts';
-import type { CallPorts, NodeCall } from './node-calls.ts';
-import { nodeCall } from './node-calls.ts';
-
-export interface SizePorts extends CallPorts {
+import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { Transport } from '../transport/transport.ts';
+export interface SizePorts {
+  readonly transport: Transport;
   readonly store: Store;
   readonly kv: Pick<KvClient, 'listRanges'>;
   readonly signal: AbortSignal;
@@ -19,11 +19,9 @@ export interface SizePorts extends CallPorts {
 
 export class SpanSizes {
   readonly #ports: SizePorts;
-  readonly #requestSize: NodeCall<Span, number>;
-
   constructor(ports: SizePorts) {
     this.#ports = ports;
-    this.#requestSize = nodeCall(ports, 'placement.size', (span: Span) => ports.store.sizeOf(span));
+    ports.transport.register(MESSAGES.placementSize, (span) => ports.store.sizeOf(span));
   }
 
   async sizeOf(span: Span): Promise<number> {
@@ -48,7 +46,10 @@ export class SpanSizes {
   }
 
   async #sizeAt(leader: NodeId | undefined, part: Span): Promise<number> {
-    const bytes = leader === undefined ? undefined : await this.#requestSize(leader, part);
+    const bytes =
+      leader === undefined
+        ? undefined
+        : await this.#ports.transport.ask(leader, MESSAGES.placementSize, part);
     if (bytes === undefined)
       throw new KvError('unavailable', 'could not get the size of a range from its leader');
     return bytes;

@@ -9,7 +9,7 @@ import { PackedRows, allOf } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { KvRow } from '../../src/base/kv/kv-client.ts';
-import { msgpackCodec } from '../transport/body-codec.ts';
+import { msgpack } from '../transport/body-codec.ts';
 import {
   readGrant,
   readList,
@@ -23,6 +23,8 @@ import {
 import type { RangeDescriptor } from './range-descriptor.ts';
 import { firstReplicas } from './range-descriptor.ts';
 import type { LockedReply, PackedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
+
+const OTHER_CODEC = msgpack<RangeReply>();
 
 const OTHER = 0;
 const VALUES = 1;
@@ -75,7 +77,7 @@ export function writeReply(out: ByteWriter, reply: RangeReply): void {
       return;
     default:
       out.u8(OTHER);
-      msgpackCodec.write(out, reply);
+      OTHER_CODEC.write(out, reply);
   }
 }
 
@@ -83,7 +85,7 @@ export function readReply(reader: ByteReader): RangeReply {
   const tag = reader.u8();
   switch (tag) {
     case OTHER:
-      return withConfigVersions(msgpackCodec.read(reader) as RangeReply);
+      return withConfigVersions(OTHER_CODEC.read(reader));
     case VALUES: {
       const closedBehind = readPosition(reader);
       const values = readList(reader, readValue);

@@ -9,7 +9,7 @@ import type { AttemptId, NodeId, TxnId } from '../../src/base/ids.ts';
 import { NODE_ID_MAX, nodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
-import { msgpackCodec } from '../transport/body-codec.ts';
+import { msgpack } from '../transport/body-codec.ts';
 import {
   oneOf,
   readFences,
@@ -46,6 +46,8 @@ import type {
   ScanRequest,
 } from './requests.ts';
 import { readReservation, writeReservation } from './reservations.ts';
+
+const OTHER_CODEC = msgpack<unknown>();
 
 const OTHER = 0;
 const GET = 1;
@@ -138,13 +140,13 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       return;
     default:
       out.u8(OTHER);
-      msgpackCodec.write(out, renamed(request, SENT_NAMES));
+      OTHER_CODEC.write(out, renamed(request, SENT_NAMES));
   }
 }
 
 export function readRequest(reader: ByteReader): RangeRequest {
   const tag = reader.u8();
-  if (tag === OTHER) return renamed(msgpackCodec.read(reader), READ_NAMES) as RangeRequest;
+  if (tag === OTHER) return renamed(OTHER_CODEC.read(reader), READ_NAMES) as RangeRequest;
   const rangeId = reader.varint();
   const generation = reader.varint();
   switch (tag) {
@@ -199,7 +201,11 @@ function writeScan(out: ByteWriter, request: ScanRequest): void {
   writeOpenedBy(out, request);
 }
 
-function readScan(reader: ByteReader, rangeId: number, generation: number): ScanRequest {
+function readScan(
+  reader: ByteReader,
+  rangeId: number,
+  generation: number,
+): Required<Omit<ScanRequest, 'decodedOf'>> {
   const span = readSpan(reader);
   const ts = readTs(reader);
   const way = reader.u8();
@@ -269,7 +275,7 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
 }
 
 function readLock(reader: ByteReader, rangeId: number, generation: number): LockRequest {
-  const request: LockRequest = {
+  const request: Required<LockRequest> = {
     kind: 'lock',
     rangeId,
     generation,

@@ -12,9 +12,10 @@ import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { DiskSpace } from '../placement/disk-space.ts';
 import type { Transport } from '../transport/transport.ts';
 import { reserveOf } from './disk-shares.ts';
+import type { SpaceReport } from '../protocol/bodies/placement.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 const MIB = 2 ** 20;
-const METHOD = 'disk.room';
 /** With more available disk space than this, a node measures rarely and sends no reports. */
 const AMPLE_BYTES = 16 * 1024 * MIB;
 /** With less available disk space than this, a node keeps its log and its memtable small. */
@@ -44,13 +45,6 @@ const FORGET_MS = 5000;
 /** After this time, a commit is reflected in the measurements of all its replicas. */
 const SETTLE_MS = 300;
 
-interface SpaceReport {
-  readonly roomBytes: number;
-  readonly reserveBytes: number;
-  /** True if a checkpoint or compaction is about to free space. Commits then wait instead of failing. */
-  readonly isFreeing: boolean;
-}
-
 export interface DiskMonitorPorts {
   readonly env: Env;
   readonly self: NodeId;
@@ -76,7 +70,7 @@ export class DiskMonitor {
 
   constructor(ports: DiskMonitorPorts) {
     this.#ports = ports;
-    ports.transport.register(METHOD, (body, { from }) => this.#note(from, body as SpaceReport));
+    ports.transport.register(MESSAGES.diskRoom, (body, { from }) => this.#note(from, body));
   }
 
   start(): void {
@@ -199,7 +193,7 @@ export class DiskMonitor {
     if (roomBytes >= AMPLE_BYTES || (!hasChanged && atMs - this.#lastReport.atMs < REPORT_MS))
       return;
     this.#lastReport = { ...room, atMs };
-    for (const peer of peers()) transport.cast(peer, METHOD, room);
+    for (const peer of peers()) transport.cast(peer, MESSAGES.diskRoom, room);
   }
 
   #note(from: NodeId, room: SpaceReport): void {

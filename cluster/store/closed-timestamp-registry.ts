@@ -7,22 +7,7 @@ import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Replica } from '../replica/replica.ts';
-
-export type Position = readonly [id: RangeId, index: number, term: number];
-
-/** A node's periodic announcement of the ranges that are closed at `ts`. */
-export interface Announcement {
-  readonly number: number;
-  readonly ts: Timestamp;
-  /**
-   * If true, `closed` lists all of the node's closed ranges. If false, it lists only those that are new or have a new
-   * log index since the last announcement.
-   */
-  readonly isWhole: boolean;
-  readonly closed: readonly Position[];
-  /** Ranges that were in earlier announcements, but are not closed at `ts`. */
-  readonly open: readonly RangeId[];
-}
+import type { Announcement } from '../protocol/bodies/heartbeats.ts';
 
 /** The accumulated announcements of one node. */
 interface NodeAnnouncements {

@@ -17,10 +17,11 @@ import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { Published } from '../leader/close-timestamp.ts';
 import { tryCloseTimestamp } from '../leader/close-timestamp.ts';
 import type { Transport } from '../transport/transport.ts';
-import type { Announcement, Position } from './closed-timestamp-registry.ts';
+import type { Announcement, Position } from '../protocol/bodies/heartbeats.ts';
 import { ClosedTimestampRegistry } from './closed-timestamp-registry.ts';
 import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface ClosedTimestampsPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
@@ -62,8 +63,10 @@ export class ClosedTimestamps {
     const { store, transport } = ports;
     this.#ports = ports;
     this.#registry = new ClosedTimestampRegistry((range) => store.group(range)?.replica);
-    transport.register('ranges.closed', (body, { from }) => this.#take(from, body as Announcement));
-    transport.register('ranges.missed', () => (this.#isWholeWanted = true));
+    transport.register(MESSAGES.rangesClosed, (body, { from }) => this.#take(from, body));
+    transport.register(MESSAGES.rangesMissed, () => {
+      this.#isWholeWanted = true;
+    });
     store.quiet.onAwake((group) => {
       this.#toExamine.add(group);
       // Update the replica's closed timestamp now. The range may be about to split, and both halves inherit the value.
@@ -141,7 +144,8 @@ export class ClosedTimestamps {
       open: isWhole ? [] : open,
     };
     this.#take(self, announcement);
-    for (const peer of transport.peersUp()) transport.cast(peer, 'ranges.closed', announcement);
+    for (const peer of transport.peersUp())
+      transport.cast(peer, MESSAGES.rangesClosed, announcement);
   }
 
   /**
@@ -178,7 +182,7 @@ export class ClosedTimestamps {
     // otherwise hold back all GC thresholds.
     onPublished(announcement.ts);
     if (!this.#registry.take(from, announcement)) {
-      transport.cast(from, 'ranges.missed', true);
+      transport.cast(from, MESSAGES.rangesMissed, true);
       return;
     }
     this.#isEverywhereStale = true;

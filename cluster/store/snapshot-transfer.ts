@@ -29,7 +29,6 @@ import type { Installation } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
-import type { LogPosition } from '../protocol/requests.ts';
 import { RangeState, stagedNames } from '../replica/range-state.ts';
 import type { Transport } from '../transport/transport.ts';
 import { TransportError } from '../transport/transport.ts';
@@ -37,6 +36,16 @@ import { installingBlob, stateBlob } from './local-blobs.ts';
 import type { RaftGroup } from './raft-group.ts';
 import { SnapshotQueues } from './snapshot-queues.ts';
 import type { Store } from './store.ts';
+import type {
+  SnapshotAddress,
+  SnapshotAnswer,
+  SnapshotBegin,
+  SnapshotChunk,
+  SnapshotRequest,
+  SnapshotStaged,
+} from '../protocol/bodies/snapshots.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { PeerCall } from '../transport/peer-message.ts';
 
 export interface SnapshotPorts {
   readonly env: Env;
@@ -58,43 +67,8 @@ const RESUME_MS = 25_000;
 const RESUME_PAUSE_MS = 250;
 /** Pause before retrying a transfer that failed, or that was rejected after waiting in the queue. */
 const RETRY_MS = 500;
-/** A snapshot message that is not acknowledged within this time is considered lost. */
-const CALL_TIMEOUT_MS = 5000;
 /** After this long without a message from the current sender, the receiver accepts a transfer from another node. */
 const STALE_MS = 10_000;
-
-/** Identifies the transfer that a message belongs to. `transfer` is a random number chosen by the sender. */
-interface Transfer {
-  readonly rangeId: number;
-  readonly transfer: number;
-}
-interface BeginBody extends Transfer {
-  readonly state: Uint8Array;
-}
-interface ChunkBody extends Transfer {
-  /** Sequence number of the chunk, starting at 0. It lets the receiver ignore duplicates. */
-  readonly number: number;
-  readonly versions: Uint8Array;
-}
-interface StagedBody extends Transfer {
-  readonly name: string;
-  readonly chunk: Uint8Array;
-}
-interface RequestBody {
-  readonly rangeId: number;
-  /**
-   * The requester's last applied entry, which is therefore committed. The requester rejects snapshots older than that.
-   * Older releases do not send this field.
-   */
-  readonly committed?: LogPosition | undefined;
-}
-/**
- * The receiver's reply. `index` is the log index that it has reached, `CONTINUE` to ask for the next message, or 0 to
- * reject the transfer for now.
- */
-interface SnapshotAnswer {
-  readonly index: number;
-}
 
 interface Receiving {
   readonly from: NodeId;
@@ -130,18 +104,11 @@ export class SnapshotTransfer {
     this.#mvcc = ports.mvcc;
     this.#store = ports.store;
     const { transport } = ports;
-    transport.register('snapshot.begin', (body, { from }) =>
-      this.#onBegin(from, body as BeginBody),
-    );
-    transport.register('snapshot.chunk', (body, { from }) =>
-      this.#onChunk(from, body as ChunkBody),
-    );
-    transport.register('snapshot.staged', (body, { from }) =>
-      this.#onStaged(from, body as StagedBody),
-    );
-    transport.register('snapshot.end', (body, { from }) => this.#onEnd(from, body as Transfer));
-    transport.register('snapshot.request', (body, { from }) => {
-      const { rangeId: range, committed } = body as RequestBody;
+    transport.register(MESSAGES.snapshotBegin, (body, { from }) => this.#onBegin(from, body));
+    transport.register(MESSAGES.snapshotChunk, (body, { from }) => this.#onChunk(from, body));
+    transport.register(MESSAGES.snapshotStaged, (body, { from }) => this.#onStaged(from, body));
+    transport.register(MESSAGES.snapshotEnd, (body, { from }) => this.#onEnd(from, body));
+    transport.register(MESSAGES.snapshotRequest, ({ rangeId: range, committed }, { from }) => {
       const group = this.#store().group(rangeId(range));
       if (committed !== undefined) group?.learnCommitted(committed);
       group?.sendSnapshotTo(from);
@@ -151,11 +118,11 @@ export class SnapshotTransfer {
   /** Asks a peer for a snapshot of a range whose data this node lacks. */
   request(range: RangeId, peer: NodeId): void {
     const state = this.#store().group(range)?.state;
-    const body: RequestBody =
+    const body: SnapshotRequest =
       state === undefined
         ? { rangeId: range }
         : { rangeId: range, committed: { index: state.appliedIndex, term: state.appliedTerm } };
-    this.#transport.cast(peer, 'snapshot.request', body);
+    this.#transport.cast(peer, MESSAGES.snapshotRequest, body);
   }
 
   /** Returns true if a snapshot for the peer is queued or being sent. */
@@ -195,11 +162,10 @@ export class SnapshotTransfer {
     const { generation } = group.state.descriptor;
     const { installs } = group.replica;
     const stream = this.#mvcc.versions(group.state.descriptor);
-    const call = async (method: string, body: object): Promise<number> => {
-      const options = { timeoutMs: CALL_TIMEOUT_MS };
-      const answer = await this.#transport.call(to, method, body, options);
-      return (answer as SnapshotAnswer).index;
-    };
+    const call = async <Body>(
+      message: PeerCall<Body, SnapshotAnswer>,
+      body: NoInfer<Body>,
+    ): Promise<number> => (await this.#transport.call(to, message, body)).index;
     const brokenOff = (why: string): number | undefined => {
       this.#env.log.warn(
         { range, to, why },
@@ -214,7 +180,7 @@ export class SnapshotTransfer {
       if (!isRecorded) return undefined;
       const transfer = this.#env.random.int(1, 2 ** 31);
       const address = { rangeId: range, transfer };
-      const begun = await call('snapshot.begin', { ...address, state });
+      const begun = await call(MESSAGES.snapshotBegin, { ...address, state });
       if (begun !== CONTINUE) return begun === 0 ? undefined : begun;
       this.#env.log.info({ range, to }, 'snapshot: sending');
       // Send the staged parts first. They are deleted when their transaction ends, and then the captured state can no
@@ -222,14 +188,14 @@ export class SnapshotTransfer {
       for (const name of staged) {
         const chunk = this.#mvcc.staged(name);
         if (chunk === undefined) return brokenOff('a large transaction ended during the transfer');
-        if ((await call('snapshot.staged', { ...address, name, chunk })) !== CONTINUE)
+        if ((await call(MESSAGES.snapshotStaged, { ...address, name, chunk })) !== CONTINUE)
           return brokenOff(FORGOTTEN);
       }
       let number = 0;
       for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
         const versions = encodeVersions(batch);
         const chunk = { ...address, number: number++, versions };
-        if ((await this.#resumed(() => call('snapshot.chunk', chunk))) !== CONTINUE)
+        if ((await this.#resumed(() => call(MESSAGES.snapshotChunk, chunk))) !== CONTINUE)
           return brokenOff(FORGOTTEN);
         await this.#throttle(versions.length);
       }
@@ -238,7 +204,7 @@ export class SnapshotTransfer {
       const isSame =
         group.replica.installs === installs && group.state.descriptor.generation === generation;
       if (!isSame) return brokenOff('the range changed on the sender');
-      const index = await call('snapshot.end', address);
+      const index = await call(MESSAGES.snapshotEnd, address);
       if (index === 0) return brokenOff(FORGOTTEN);
       this.#env.log.info({ range, to, index }, 'snapshot: installed');
       return index;
@@ -303,7 +269,7 @@ export class SnapshotTransfer {
     return false;
   }
 
-  async #onBegin(from: NodeId, body: BeginBody): Promise<SnapshotAnswer> {
+  async #onBegin(from: NodeId, body: SnapshotBegin): Promise<SnapshotAnswer> {
     if (this.#isFinishing) return REFUSED;
     const store = this.#store();
     const state = RangeState.decode(body.state);
@@ -372,7 +338,7 @@ export class SnapshotTransfer {
     this.#store().dropReceived(state.descriptor);
   }
 
-  async #onChunk(from: NodeId, body: ChunkBody): Promise<SnapshotAnswer> {
+  async #onChunk(from: NodeId, body: SnapshotChunk): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
     if (receiving === undefined) return REFUSED;
     if (body.number < receiving.nextChunk) return { index: CONTINUE };
@@ -388,7 +354,7 @@ export class SnapshotTransfer {
     return { index: CONTINUE };
   }
 
-  async #onStaged(from: NodeId, body: StagedBody): Promise<SnapshotAnswer> {
+  async #onStaged(from: NodeId, body: SnapshotStaged): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
     if (receiving === undefined) return REFUSED;
     const chunk = Buffer.from(body.chunk);
@@ -399,7 +365,7 @@ export class SnapshotTransfer {
     return { index: CONTINUE };
   }
 
-  async #onEnd(from: NodeId, body: Transfer): Promise<SnapshotAnswer> {
+  async #onEnd(from: NodeId, body: SnapshotAddress): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
     if (receiving === undefined) return REFUSED;
     const { group, state, bytes } = receiving;
@@ -419,7 +385,7 @@ export class SnapshotTransfer {
     return { index: state.appliedIndex };
   }
 
-  #receivingOf(from: NodeId, body: Transfer): Receiving | undefined {
+  #receivingOf(from: NodeId, body: SnapshotAddress): Receiving | undefined {
     const receiving = this.#receiving;
     if (receiving?.from !== from || receiving.transfer !== body.transfer) return undefined;
     // The install may have timed out, or the replica may have been removed.

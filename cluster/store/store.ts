@@ -52,6 +52,7 @@ import { RangeFinder } from './range-finder.ts';
 import { leadsEverything } from './sole-leader.ts';
 import type { Locate } from './unapplied-splits.ts';
 import { UnappliedSplits } from './unapplied-splits.ts';
+import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -100,12 +101,6 @@ const UNKNOWN_RANGES_MAX = 10_000;
 /** Maximum number of descriptors in the reply to a request for a range that this node does not have. */
 const DESCRIPTORS_MAX = 100;
 const ALL_KEYS: Span = { start: KEY_MIN, end: KEY_MAX };
-
-/**
- * Request kinds that do not wake a quiescent range. Other kinds may leave state, such as locks, that the leader must
- * maintain.
- */
-const NON_WAKING_REQUESTS: ReadonlySet<RangeRequest['kind']> = new Set(['get', 'scan', 'describe']);
 
 export interface StoreOptions extends RaftOptions {
   /** Memory budget for the cached log tails of all ranges. Each range gets an equal share, up to `tailBytesMax`. */
@@ -301,13 +296,13 @@ export class Store {
     if (group === undefined) {
       return { kind: 'moved', descriptors: this.descriptorsIn(ALL_KEYS, DESCRIPTORS_MAX) };
     }
-    const isWrite = request.kind === 'prepare' || request.kind === 'run';
+    const { role, wakes } = REQUEST_TRAITS[request.kind];
     const { mvcc } = this.#ports;
     // Backpressure: while the active memtable is over its limit, writes wait for a checkpoint to replace it.
-    if (isWrite && mvcc.isFull()) {
+    if (role === 'commit' && mvcc.isFull()) {
       return mvcc.whenNotFull().then(() => this.handle(request, cancellation, from));
     }
-    if (group.quiet?.renew !== undefined && !NON_WAKING_REQUESTS.has(request.kind)) group.wake();
+    if (group.quiet?.renew !== undefined && wakes) group.wake();
     group.replica.leaderState?.watch.note(from, request);
     try {
       const reply = group.replica.handle(request, cancellation);

@@ -8,7 +8,7 @@
  */
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Key } from '../../src/base/span.ts';
-import type { LocatedReplica } from '../membership/range-locator.ts';
+import type { LocatedReplica } from '../protocol/bodies/placement.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LogPosition } from '../protocol/requests.ts';
 import type { Entry } from '../raft/messages.ts';

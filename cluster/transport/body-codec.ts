@@ -1,37 +1,34 @@
 /**
- * Codecs for the bodies of calls and casts. MessagePack is the default and handles any value. Methods on the hot path
+ * Codecs for the bodies of calls and casts. MessagePack is the default and handles any value. Messages on the hot path
  * have their own codecs, which are several times faster.
  */
 import { Packr } from 'msgpackr';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { ByteDecodeError } from '../../src/base/bytes.ts';
 
-export interface BodyCodec {
-  write(out: ByteWriter, body: unknown): void;
+export interface BodyCodec<Body> {
+  write(out: ByteWriter, body: Body): void;
   /** Decodes all remaining bytes, or throws `ByteDecodeError`. The result may share memory with the reader. */
-  read(reader: ByteReader): unknown;
-}
-
-export interface MethodCodec {
-  readonly request: BodyCodec;
-  readonly answer: BodyCodec;
+  read(reader: ByteReader): Body;
 }
 
 const packr = new Packr({ useRecords: false });
 
-export const msgpackCodec: BodyCodec = {
-  write: (out, body) => {
-    out.raw(packr.pack(body));
-  },
-  read: (reader) => {
-    const bytes = reader.raw(reader.remaining);
-    try {
-      return packr.unpack(bytes) as unknown;
-    } catch (error) {
-      // Report an undecodable body as bad input from the sender, not as an internal error.
-      throw new ByteDecodeError(`invalid message body: ${String(error)}`);
-    }
-  },
-};
+/** Returns a codec for plain data. It trusts the sender to have written a `Body`. */
+export function msgpack<Body>(): BodyCodec<Body> {
+  return { write: pack, read: unpack as BodyCodec<Body>['read'] };
+}
 
-export const MSGPACK: MethodCodec = { request: msgpackCodec, answer: msgpackCodec };
+function pack(out: ByteWriter, body: unknown): void {
+  out.raw(packr.pack(body));
+}
+
+function unpack(reader: ByteReader): unknown {
+  const bytes = reader.raw(reader.remaining);
+  try {
+    return packr.unpack(bytes);
+  } catch (error) {
+    // Report an undecodable body as bad input from the sender, not as an internal error.
+    throw new ByteDecodeError(`invalid message body: ${String(error)}`);
+  }
+}

@@ -8,6 +8,8 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import type { PeerEcho } from './peer-echo.ts';
 import type { Transport } from './transport.ts';
+import type { DistanceReport } from '../protocol/bodies/placement.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface DistancePorts {
   readonly transport: Transport;
@@ -16,10 +18,6 @@ export interface DistancePorts {
   readonly hosts: () => ReadonlyMap<NodeId, string>;
 }
 
-/** The message body: one node's round-trip time to each of its peers. */
-type DistanceReport = readonly (readonly [peer: NodeId, ms: number])[];
-
-const METHOD = 'peer.distances';
 const KEPT = 6;
 
 export class Distances {
@@ -30,8 +28,8 @@ export class Distances {
 
   constructor(ports: DistancePorts) {
     this.#ports = ports;
-    ports.transport.register(METHOD, (body, { from }) => {
-      this.#reported.set(from, new Map(body as DistanceReport));
+    ports.transport.register(MESSAGES.peerDistances, (body, { from }) => {
+      this.#reported.set(from, new Map(body));
     });
   }
 
@@ -48,7 +46,7 @@ export class Distances {
       return [[peer, Math.min(...last)] as const];
     });
     this.#reported.set(self, new Map(own));
-    for (const peer of peers) transport.cast(peer, METHOD, own);
+    for (const peer of peers) transport.cast(peer, MESSAGES.peerDistances, own);
     echo.measure();
   }
 

@@ -5,6 +5,7 @@
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Clock } from '../../src/base/env/env.ts';
 import type { Transport } from './transport.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface PeerDistance {
   readonly roundTripMs: number;
@@ -12,9 +13,7 @@ export interface PeerDistance {
   readonly clockAheadMs: number;
 }
 
-const METHOD = 'peer.echo';
 const EXCHANGES = 5;
-const ANSWER_MAX_MS = 2000;
 
 export class PeerEcho {
   readonly #transport: Transport;
@@ -25,7 +24,7 @@ export class PeerEcho {
   constructor(transport: Transport, clock: Clock) {
     this.#transport = transport;
     this.#clock = clock;
-    transport.register(METHOD, () => this.#clock.wallMs());
+    transport.register(MESSAGES.peerEcho, () => this.#clock.wallMs());
   }
 
   /** Starts measuring all reachable peers in the background. */
@@ -48,7 +47,7 @@ export class PeerEcho {
       const quickest = found.reduce((a, b) => (b.roundTripMs < a.roundTripMs ? b : a));
       this.#distances.set(peer, quickest);
     } catch {
-      // The peer is down, or runs an older version without this method.
+      // The peer is down, or runs an older version without this message.
       this.#distances.delete(peer);
     } finally {
       this.#measuring.delete(peer);
@@ -57,8 +56,7 @@ export class PeerEcho {
 
   async #exchange(peer: NodeId): Promise<PeerDistance> {
     const sentMs = this.#clock.monotonicMs();
-    const options = { timeoutMs: ANSWER_MAX_MS };
-    const wallMs = (await this.#transport.call(peer, METHOD, null, options)) as number;
+    const wallMs = await this.#transport.call(peer, MESSAGES.peerEcho, null);
     const roundTripMs = this.#clock.monotonicMs() - sentMs;
     return { roundTripMs, clockAheadMs: wallMs - (this.#clock.wallMs() - roundTripMs / 2) };
   }

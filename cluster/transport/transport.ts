@@ -3,13 +3,14 @@
  * calls (request and response). All messages to a peer in one event-loop iteration are batched into one frame.
  *
  *   frame    stamp (HLC, wall clock for CLOCK-4, sender's epoch, sequence number), then messages
- *   message  kind, fields, body (encoded by the method's codec, or by Raft)
+ *   message  kind, fields, body (encoded by the message's codec, or by Raft)
  *
  * A call is handled at most once: the calls and casts of a duplicate frame are ignored (see `FrameWindow`).
  *
  * A call ends with its response, a timeout, cancellation by the caller (which is forwarded to the peer), or the loss of
  * the peer (see `PeerMonitor`). After a failure, `maybeDelivered` reports whether the peer may have handled the call.
- * Undecodable input is logged, and the rest of its frame is dropped. Calls from a node to itself bypass the transport.
+ * Undecodable input is logged, and the rest of its frame is dropped. A message is never sent to a peer whose release is
+ * too old to handle it: the cast is dropped, or the call fails.
  *
  * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
  * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
@@ -24,15 +25,18 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { Env, Introduction, Network } from '../../src/base/env/env.ts';
-import type { BodyCodec, MethodCodec } from './body-codec.ts';
-import { MSGPACK } from './body-codec.ts';
+import type { BodyCodec } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';
 import { Deadlines } from './deadlines.ts';
 import { FrameWindow } from './frame-window.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
+import type { PeerCall, PeerMessage } from './peer-message.ts';
+import { must } from '../../src/base/assert.ts';
+import { OLDEST_PEER_VERSION } from '../../src/base/version.ts';
 
-export type TransportErrorCode = 'peer_down' | 'timeout' | 'remote' | 'aborted' | 'overloaded';
+export type TransportErrorCode =
+  'peer_down' | 'timeout' | 'remote' | 'aborted' | 'overloaded' | 'unsupported';
 
 export class TransportError extends QuorateError<TransportErrorCode> {
   override readonly name = 'TransportError';
@@ -51,14 +55,17 @@ export interface CallContext {
   cancellation(): Cancellation;
 }
 
-export type Handler = (body: unknown, context: CallContext) => MaybePromise<unknown>;
+export type Handler<Request, Reply> = (body: Request, context: CallContext) => MaybePromise<Reply>;
 
 export interface CallOptions {
-  readonly timeoutMs: number;
+  readonly timeoutMs?: number;
   readonly cancellation?: Cancellation | undefined;
 }
 
-export interface Stamps {
+export interface TransportPorts {
+  readonly self: NodeId;
+  /** Returns the release that the peer is known to run at least. */
+  versionOf(peer: NodeId): number;
   /** Returns the HLC value for a frame that is about to be sent. */
   readHlc(): Timestamp;
   /** Receives the sender's clock readings, before any message of the frame is handled. */
@@ -91,14 +98,14 @@ const EPOCH_MAX = 2 ** 52;
 const FIRST_ID_MAX = 2 ** 30;
 
 interface Method {
-  readonly handler: Handler;
-  readonly codec: MethodCodec;
+  readonly message: PeerMessage<unknown, unknown>;
+  readonly handler: Handler<unknown, unknown>;
 }
 
 interface Outstanding extends Deadline {
   readonly to: NodeId;
-  readonly codec: BodyCodec;
-  readonly resolve: (body: unknown) => void;
+  readonly codec: BodyCodec<unknown>;
+  resolve(body: unknown): void;
   readonly reject: (error: TransportError) => void;
   readonly cancellation: Cancellation | undefined;
   readonly onCancel: () => void;
@@ -107,7 +114,7 @@ interface Outstanding extends Deadline {
 export class Transport {
   readonly #env: Env;
   readonly #network: Network;
-  readonly #stamps: Stamps;
+  readonly #ports: TransportPorts;
   readonly #methods = new Map<string, Method>();
   readonly #frames = new Map<NodeId, ByteWriter>();
   readonly #outstanding = new ChurnMap<number, Outstanding>();
@@ -135,10 +142,10 @@ export class Transport {
   #raftWatchers: readonly RaftWatcher[] = [];
   readonly #peerWatchers: ((peer: NodeId, isUp: boolean) => void)[] = [];
 
-  constructor(env: Env, network: Network, stamps: Stamps) {
+  constructor(env: Env, network: Network, ports: TransportPorts) {
     this.#env = env;
     this.#network = network;
-    this.#stamps = stamps;
+    this.#ports = ports;
     this.#deadlines = new Deadlines(env);
     this.#epoch = Math.floor(env.random.next() * EPOCH_MAX);
     this.#lastId = this.#epoch % FIRST_ID_MAX;
@@ -180,9 +187,11 @@ export class Transport {
     return this.#peerMonitor.isAsConnected(peer);
   }
 
-  /** Registers the handler of a method. Sender and receiver must register the same codec. */
-  register(method: string, handler: Handler, codec = MSGPACK): void {
-    this.#methods.set(method, { handler, codec });
+  register<Request, Reply>(
+    message: PeerMessage<Request, Reply>,
+    handler: NoInfer<Handler<Request, Reply>>,
+  ): void {
+    this.#methods.set(message.name, { message, handler: handler as Method['handler'] });
   }
 
   onRaft(handler: (from: NodeId, range: RangeId, bytes: Uint8Array) => void): void {
@@ -226,20 +235,31 @@ export class Transport {
     this.#afterWrite(to, frame);
   }
 
-  cast(to: NodeId, method: string, body: unknown): void {
+  cast<Request>(to: NodeId, message: PeerMessage<Request, unknown>, body: NoInfer<Request>): void {
+    if (!this.#isKnownAt(to, message)) return;
     const frame = this.#frameFor(to);
     frame.u8(KIND_CAST);
-    frame.key(method);
-    writeBody(frame, this.#codecOf(method).request, body);
+    frame.key(message.name);
+    writeBody(frame, message.request, body);
     this.#afterWrite(to, frame);
   }
 
   /** Sends a request and resolves to the response. Rejects with a `TransportError`. */
-  call(to: NodeId, method: string, body: unknown, options: CallOptions): Promise<unknown> {
+  call<Request, Reply>(
+    to: NodeId,
+    message: PeerCall<Request, Reply>,
+    body: NoInfer<Request>,
+    options?: CallOptions,
+  ): Promise<Reply> {
     if (!this.#peerMonitor.isUp(to)) {
       return Promise.reject(new TransportError('peer_down', `node ${to} is not connected`, false));
     }
-    const { cancellation } = options;
+    if (!this.#isKnownAt(to, message)) {
+      return Promise.reject(
+        new TransportError('unsupported', `node ${to} runs an older version`, false),
+      );
+    }
+    const cancellation = options?.cancellation;
     if (cancellation?.isCancelled === true) {
       return Promise.reject(new TransportError('aborted', 'cancelled', false));
     }
@@ -250,15 +270,14 @@ export class Transport {
     }
     const id = ++this.#lastId;
     const frame = this.#frameFor(to);
-    const codec = this.#codecOf(method);
     frame.u8(KIND_CALL);
     frame.varint(id);
-    frame.key(method);
-    writeBody(frame, codec.request, body);
-    const answer = new Promise<unknown>((resolve, reject) => {
+    frame.key(message.name);
+    writeBody(frame, message.request, body);
+    const answer = new Promise<Reply>((resolve, reject) => {
       const call: Outstanding = {
         to,
-        codec: codec.answer,
+        codec: message.reply,
         resolve,
         reject,
         cancellation,
@@ -268,12 +287,48 @@ export class Transport {
         onExpired: () =>
           this.#giveUp(id, new TransportError('timeout', `node ${to} did not answer`, true)),
       };
-      this.#deadlines.add(call, options.timeoutMs);
+      this.#deadlines.add(call, options?.timeoutMs ?? message.timeoutMs);
       cancellation?.onCancel(call.onCancel);
       this.#outstanding.set(id, call);
     });
     this.#afterWrite(to, frame);
     return answer;
+  }
+
+  /**
+   * Calls any node, including this one. Resolves to undefined if no reply arrives. The node may still have handled the
+   * request then.
+   */
+  async ask<Request, Reply>(
+    to: NodeId,
+    message: PeerCall<Request, Reply>,
+    body: NoInfer<Request>,
+    options?: CallOptions,
+  ): Promise<Reply | undefined> {
+    if (to === this.#ports.self) {
+      const handler = must(this.#methods.get(message.name)).handler as Handler<Request, Reply>;
+      const cancellation = (): Cancellation => options?.cancellation ?? neverCancelled();
+      return handler(body, { from: to, cancellation });
+    }
+    try {
+      return await this.call(to, message, body, options);
+    } catch (error) {
+      if (error instanceof TransportError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Asks the nodes concurrently, as `ask` does. The replies are in the order of `nodes`. */
+  askAll<Request, Reply>(
+    nodes: readonly NodeId[],
+    message: PeerCall<Request, Reply>,
+    body: NoInfer<Request>,
+  ): Promise<(Reply | undefined)[]> {
+    return Promise.all(nodes.map((node) => this.ask(node, message, body)));
+  }
+
+  #isKnownAt(peer: NodeId, { since }: PeerMessage<unknown, unknown>): boolean {
+    return since <= OLDEST_PEER_VERSION || since <= this.#ports.versionOf(peer);
   }
 
   #giveUp(id: number, error: TransportError): void {
@@ -336,7 +391,7 @@ export class Transport {
     const frame = this.#frames.get(to);
     if (frame === undefined || frame.length === 0) return;
     const bytes = frame.copy();
-    bytes.writeDoubleBE(this.#stamps.readHlc(), 0);
+    bytes.writeDoubleBE(this.#ports.readHlc(), 0);
     bytes.writeDoubleBE(this.#env.clock.wallMs(), 8);
     const seq = (this.#sentTo.get(to) ?? 0) + 1;
     this.#sentTo.set(to, seq);
@@ -382,7 +437,7 @@ export class Transport {
       }
       const isNew = this.#windowOf(from).takeNew(epoch, seq);
       this.#peerMonitor.onHeard(from);
-      this.#stamps.onStamp(from, hlc, wallMs);
+      this.#ports.onStamp(from, hlc, wallMs);
       while (reader.remaining > 0) this.#onMessage(from, reader, isNew);
     } catch (error) {
       if (!(error instanceof ByteDecodeError)) throw error;
@@ -408,7 +463,7 @@ export class Transport {
     switch (kind) {
       case KIND_GENERATION: {
         const generation = reader.varint();
-        this.#stamps.onGeneration?.(generation);
+        this.#ports.onGeneration?.(generation);
         return;
       }
       case KIND_PING:
@@ -427,7 +482,7 @@ export class Transport {
         const body = reader.sized();
         if (!isNew) return;
         if (method === undefined) this.#fail(from, id, `unknown method ${name}`);
-        else this.#serve(from, id, method, method.codec.request.read(body));
+        else this.#serve(from, id, method, method.message.request.read(body));
         return;
       }
       case KIND_ANSWER: {
@@ -446,7 +501,7 @@ export class Transport {
         const method = this.#methods.get(reader.key());
         const body = reader.sized();
         if (method === undefined || !isNew) return;
-        void method.handler(method.codec.request.read(body), {
+        void method.handler(method.message.request.read(body), {
           from,
           cancellation: neverCancelled,
         });
@@ -462,7 +517,7 @@ export class Transport {
     }
   }
 
-  #serve(from: NodeId, id: number, { handler, codec }: Method, body: unknown): void {
+  #serve(from: NodeId, id: number, { handler, message }: Method, body: unknown): void {
     let answer: MaybePromise<unknown>;
     try {
       answer = handler(body, { from, cancellation: () => this.#cancellationOf(from, id) });
@@ -473,23 +528,19 @@ export class Transport {
     }
     if (!isPromise(answer)) {
       this.#serving.get(from)?.delete(id);
-      this.#answer(from, id, codec.answer, answer);
+      this.#answer(from, id, message.reply, answer);
       return;
     }
     answer.then(
       (value) => {
         this.#serving.get(from)?.delete(id);
-        this.#answer(from, id, codec.answer, value);
+        this.#answer(from, id, message.reply, value);
       },
       (error: unknown) => {
         this.#serving.get(from)?.delete(id);
         this.#fail(from, id, String(error));
       },
     );
-  }
-
-  #codecOf(method: string): MethodCodec {
-    return this.#methods.get(method)?.codec ?? MSGPACK;
   }
 
   #cancellationOf(from: NodeId, id: number): Cancellation {
@@ -506,7 +557,7 @@ export class Transport {
     return cancellation;
   }
 
-  #answer(to: NodeId, id: number, codec: BodyCodec, body: unknown): void {
+  #answer(to: NodeId, id: number, codec: BodyCodec<unknown>, body: unknown): void {
     const frame = this.#frameFor(to);
     frame.u8(KIND_ANSWER);
     frame.varint(id);
@@ -524,11 +575,11 @@ export class Transport {
   }
 }
 
-function writeBody(frame: ByteWriter, codec: BodyCodec, body: unknown): void {
+function writeBody<Body>(frame: ByteWriter, codec: BodyCodec<Body>, body: Body): void {
   const start = frame.beginSized();
   codec.write(frame, body);
   frame.endSized(start);
 }
 
-/** Creates the cancellation for a cast. It never fires, because no caller waits for a cast. */
+/** Creates the cancellation for a message whose sender cannot give up, such as a cast. */
 const neverCancelled = (): Cancellation => new Cancellation();

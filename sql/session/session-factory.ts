@@ -25,7 +25,6 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { LeaderRunBackoff } from './run/row-program.ts';
 import { PeerPrograms } from './run/peer-programs.ts';
 import { scanRunner } from './run/scan-runner.ts';
-import { answerPeer } from './activity/peer-sessions.ts';
 import { PlanCache } from './run/plan-cache.ts';
 import { PointTexts } from './run/point-texts.ts';
 import { UnnamedStatements } from './run/unnamed-statements.ts';
@@ -60,6 +59,7 @@ import type { CallRunner } from '../functions/offloaded-call.ts';
 import { NO_SESSION } from './evaluation/no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
 import { SessionState } from './state/session-state.ts';
+import { answerPeers } from './activity/peer-sessions.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -138,7 +138,7 @@ export class SqlSessionFactory implements SessionFactory {
     this.#shared = this.#databases.first;
     const invalidations = new CatalogInvalidator(kv, () => this.#databases.caches());
     kv.onSchemaChange((table) => invalidations.invalidate(table));
-    kv.onQuestion((question) => answerPeer(this.#shared, question));
+    answerPeers(this.#shared);
     const peers = new PeerPrograms(this.#shared);
     kv.onProgram((program, txn) => peers.run(program, txn));
     kv.onScanProgram(scanRunner(this.#shared));

@@ -24,10 +24,18 @@ import { SimSwitch } from '../../src/app/sim/switch.ts';
 import { SimClock, SimProcess, SimWorld } from '../../src/app/sim/world.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
 import { CUTS, mutationsOf, piecesOf } from '../support/mutations.ts';
+import { call } from '../../cluster/transport/peer-message.ts';
 
 const SEED = 7;
 const A = nodeId(1);
 const B = nodeId(2);
+const ECHO = call<unknown, unknown>({
+  name: 'echo',
+  since: 1,
+  timeoutMs: 100,
+  route: '',
+  purpose: '',
+});
 
 /** Checks that `read` either succeeds or throws a `QuorateError` with a message. Any other error is a bug. */
 function inWords(read: () => unknown): void {
@@ -108,19 +116,21 @@ describe('between nodes', () => {
       };
       const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
       const transport = new Transport(env, network, {
+        self: id,
+        versionOf: () => 1,
         readHlc: () => 1000 as Timestamp,
         onStamp: () => undefined,
       });
-      transport.register('echo', (body) => body);
+      transport.register(ECHO, (body) => body);
       return transport;
     });
     await a!.start();
     await b!.start();
     await world.run(5);
     const body = { rows: [[1, 'x', null]], bytes: Uint8Array.of(1, 2) };
-    const ask = (): Promise<unknown> => world.settle(a!.call(B, 'echo', body, { timeoutMs: 100 }));
+    const ask = (): Promise<unknown> => world.settle(a!.call(B, ECHO, body, { timeoutMs: 100 }));
     await ask();
-    a!.cast(B, 'echo', body);
+    a!.cast(B, ECHO, body);
     a!.sendRaft(B, rangeId(7), Buffer.from('entries'));
     await world.run(5);
     const samples = [...sent];

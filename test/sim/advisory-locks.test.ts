@@ -139,7 +139,7 @@ describe("a session's advisory lock", () => {
     const call = transport.call.bind(transport);
     let goOn: (() => void) | undefined;
     vi.spyOn(transport, 'call').mockImplementation(async (to, method, ...rest) => {
-      if (method === 'hold.there' && goOn === undefined) {
+      if (method.name === 'hold.there' && goOn === undefined) {
         await new Promise<void>((resolve) => (goOn = resolve));
       }
       return call(to, method, ...rest);

@@ -5,10 +5,11 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { must } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId, TxnId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 
 const lock = (id: number): string => `select 1 from t where id = ${id} for update`;
 
@@ -102,7 +103,7 @@ describe('deadlock detection', () => {
     const { transport } = must(at.cluster.at(1).node);
     const cast = transport.cast.bind(transport);
     transport.cast = (to, method, body) => {
-      if (method !== 'deadlock.waits') cast(to, method, body);
+      if (method.name !== 'deadlock.waits') cast(to, method, body);
     };
     await at.all(two, ['rollback to s']);
     await at.world.settle(waiting);
@@ -132,15 +133,15 @@ describe('in a cluster with nodes of the previous release', () => {
       const { transport } = must(node);
       const cast = transport.cast.bind(transport);
       transport.cast = (to, method, body) => {
-        if (method !== 'deadlock.waits') cast(to, method, body);
+        if (method.name !== 'deadlock.waits') cast(to, method, body);
       };
     }
     const waits = clients.map((client, i) => lockAndEnd(client, (i + 1) % 3));
     await at.world.run(1000);
     const { store } = must(at.cluster.at(at.leader).node);
     const waiting = store.lockQueues().flatMap((queue) => queue.waiting.map(({ id }) => id));
-    const probe = { path: [waiting.sort()[0]] };
-    must(at.cluster.at(2).node).transport.cast(1 as NodeId, 'deadlock.probe', probe);
+    const probe = { path: [waiting.sort()[0] as TxnId] };
+    must(at.cluster.at(2).node).transport.cast(1 as NodeId, MESSAGES.deadlockProbe, probe);
     const said = await at.world.settle(Promise.all(waits));
     expect(said).toEqual(['SELECT 1 1', 'SELECT 1 1', '40P01']);
   });

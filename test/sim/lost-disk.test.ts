@@ -113,7 +113,7 @@ it("does not use the clock of a member that has not yet reported this node's las
   const { transport } = must(cluster.at(2).node);
   const cast = transport.cast.bind(transport);
   transport.cast = (to, method, body) => {
-    if (method !== 'member.state') cast(to, method, body);
+    if (method.name !== 'member.state') cast(to, method, body);
   };
   await cluster.boot(3);
   const gather = (id: number): Promise<unknown> =>
@@ -135,7 +135,7 @@ async function rebuiltUnheard(): Promise<{ setting: Setting; lost: number; mend:
   const { transport } = must(cluster.at(other).node);
   const cast = transport.cast.bind(transport);
   transport.cast = (to, method, body) => {
-    if (method !== 'member.state') cast(to, method, body);
+    if (method.name !== 'member.state') cast(to, method, body);
   };
   cluster.replaceDisk(lost);
   await cluster.boot(lost);

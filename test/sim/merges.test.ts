@@ -5,6 +5,7 @@ import { must } from '../../src/base/assert.ts';
 import type { NodeId } from '../../src/base/ids.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 
 const SUM = 'select count(*), sum(n) from t';
 
@@ -94,9 +95,13 @@ describe('undone by a restart on most nodes, after the left range has moved off 
   it('keeps the right range frozen when a later merge at the same key is abandoned', async () => {
     const { at, leader } = await undone();
     const { state, replica } = must(at.replica(leader, RIGHT));
-    const order = { kind: 'thaw', range: state.descriptor, merge: replica.host.hlc.next() };
+    const order = {
+      kind: 'thaw',
+      range: state.descriptor,
+      merge: replica.host.hlc.next(),
+    } as const;
     const { transport } = at.node(leader === 2 ? 3 : 2);
-    const answer = transport.call(leader, 'range.change', order, { timeoutMs: 2000 });
+    const answer = transport.call(leader, MESSAGES.rangeChange, order, { timeoutMs: 2000 });
     expect(await at.world.settle(answer)).toBe('the node no longer leads the range');
     expect(isFrozen(at, leader)).toBe(true);
   });

@@ -119,7 +119,7 @@ function holdSurvey(at: Reshaping, { from, to }: { from: number; to: number }) {
   let release: (() => void) | undefined;
   transport.call = async (peer, method, ...rest) => {
     const answer = await call(peer, method, ...rest);
-    if (peer !== to || method !== 'placement.survey') return answer;
+    if (peer !== to || method.name !== 'placement.survey') return answer;
     transport.call = call;
     await new Promise<void>((resolve) => (release = resolve));
     return answer;

@@ -11,6 +11,7 @@ import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 
 const ROWS = 12;
 const QUIET_MS = 6000;
@@ -152,7 +153,7 @@ describe('quiescent ranges', () => {
     const [leader, older] = idle.roles;
     const group = must(idle.rowsAt(leader)[0]);
     const { term } = group.raft;
-    idle.node(older).transport.register('quiet.beat', () => undefined);
+    idle.node(older).transport.register(MESSAGES.quietBeat, () => undefined);
     await idle.at.world.run(1500);
     expect(await idle.at.world.run(QUIET_MS, () => group.quiet !== undefined)).toBe(false);
     expect([group.raft.isLeader, group.raft.term]).toEqual([true, term]);

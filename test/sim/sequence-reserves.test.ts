@@ -54,7 +54,7 @@ async function cost(work: () => Promise<unknown>): Promise<{ entries: number; re
   for (const spy of spies) spy.mockRestore();
   return {
     entries: raftProposed,
-    requests: calls.filter(([, method]) => method === 'sessions.ask').length,
+    requests: calls.filter(([, method]) => method.name === 'sessions.ask').length,
   };
 }
 
@@ -161,7 +161,12 @@ describe('a sequence with a reserve', () => {
   it('is served by a transaction if the leader does not know the request, like an older release', async () => {
     await busy('mixed');
     const { kv } = must(setting.cluster.at(setting.others[0]).node);
-    const spy = vi.spyOn(kv, 'askPeer').mockResolvedValue(undefined);
+    const askPeer = kv.peers.askPeer.bind(kv.peers);
+    const spy = vi
+      .spyOn(kv.peers, 'askPeer')
+      .mockImplementation((node, question, request) =>
+        question.kind === 'numbers' ? Promise.resolve(undefined) : askPeer(node, question, request),
+      );
     const said = [await next(other, 'mixed', 3), await next(manager, 'mixed')];
     spy.mockRestore();
     expect(said).toEqual(['23', '24']);

@@ -8,6 +8,7 @@ import { TS_MAX } from '../../src/base/timestamp.ts';
 import { historySpan } from '../../storage/mvcc/mvcc-key.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import { RIGHT, Reshaping } from './reshaping.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 
 /**
  * Runs until node 3 has received a whole snapshot of `RIGHT`. From then on, each of its disk operations takes
@@ -48,7 +49,9 @@ it('accepts no other snapshot while the last step of an installation is being wr
   const at = await untilLastStep(200);
   const body = { rangeId: RIGHT, transfer: 7, state: must(at.replica(2, RIGHT)).state.encode() };
   const options = { timeoutMs: 5000 };
-  await at.world.settle(at.node(2).transport.call(nodeId(3), 'snapshot.begin', body, options));
+  await at.world.settle(
+    at.node(2).transport.call(nodeId(3), MESSAGES.snapshotBegin, body, options),
+  );
   await expectWhole(at);
 });
 
@@ -141,7 +144,7 @@ it('keeps no rows of an interrupted wider snapshot, even if killed before the ne
   const body = { rangeId: RIGHT, transfer: 7, state: narrower.encode() };
   void at
     .node(1)
-    .transport.call(nodeId(4), 'snapshot.begin', body, { timeoutMs: 5000 })
+    .transport.call(nodeId(4), MESSAGES.snapshotBegin, body, { timeoutMs: 5000 })
     .catch(() => undefined);
   await at.until(() => isDeleting);
   at.cluster.crash(4);

@@ -47,6 +47,7 @@ import type { LocalStore } from './local-kv-txn.ts';
 import { localCluster } from './local-cluster.ts';
 import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/base/kv/read-filter.ts';
 import { isUnaffected } from '../../src/base/kv/read-filter.ts';
+import { NO_PEERS } from './no-peers.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -77,6 +78,7 @@ interface LocalRange {
 const BATCH_ROWS = 1000;
 
 export class LocalKv implements KvClient, LocalStore {
+  readonly peers = NO_PEERS;
   readonly nodeId: NodeId;
   readonly locks = new LocalLocks();
   readonly cluster = localCluster(this);
@@ -157,20 +159,8 @@ export class LocalKv implements KvClient, LocalStore {
     return new LocalAdvisoryLock(this, ++this.#order, name, options);
   }
 
-  askPeers(): Promise<readonly unknown[]> {
-    return Promise.resolve([]);
-  }
-
-  askPeer(): Promise<unknown> {
-    return Promise.resolve(undefined);
-  }
-
   leaderOf(): NodeId {
     return this.nodeId;
-  }
-
-  onQuestion(): void {
-    // There are no other nodes that could ask.
   }
 
   checkAdvisoryLocks(): void {

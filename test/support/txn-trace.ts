@@ -4,7 +4,7 @@
  * without changing their behavior, and reads the Raft logs after each event.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { WaitReport } from '../../cluster/gateway/locks/wait-graph.ts';
+import type { WaitReport } from '../../cluster/protocol/bodies/locks.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { PrepareRequest, RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { decodeCommand } from '../../cluster/replica/command.ts';
@@ -98,14 +98,15 @@ export class TxnTrace {
     const call = transport.call.bind(transport);
     transport.call = (to, method, body, options) => {
       const answer = call(to, method, body, options);
-      if (method === 'range') this.#follow(id, body as RangeRequest, answer);
+      if (method.name === 'range') this.#follow(id, body as RangeRequest, answer);
       return answer;
     };
     const cast = transport.cast.bind(transport);
     transport.cast = (to, method, body) => {
-      if (method === 'range') this.#ask(id, body as RangeRequest);
-      if (method === 'deadlock.waits') this.#reportWaits(id, body as WaitReport);
-      if (method === 'deadlock.confirm') this.#reportConfirmation(id, to, body as Confirmation);
+      if (method.name === 'range') this.#ask(id, body as RangeRequest);
+      if (method.name === 'deadlock.waits') this.#reportWaits(id, body as WaitReport);
+      if (method.name === 'deadlock.confirm')
+        this.#reportConfirmation(id, to, body as Confirmation);
       cast(to, method, body);
     };
     const handle = store.handle.bind(store);

@@ -24,11 +24,12 @@ import type { Acceptors } from '../../clock/acceptors.ts';
 import { allAcceptors, isQuorum } from '../../clock/acceptors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Transport } from '../../transport/transport.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 const HEARTBEAT_MS = 1000;
 const LEASE_MS = 6000;
 const SILENT_MS = 9000;
-const ANSWER_MS = 1000;
+const ROUND_RETRY_MS = 500;
 /**
  * A new advisory lock requires a heartbeat this recent to be acknowledged, so that the lease lasts until the next one.
  * Heartbeats stop while the node holds no advisory locks.
@@ -82,12 +83,12 @@ export class AdvisoryLockMonitor {
     this.#known = { acceptors: clock.acceptors, sinceMs };
     this.#transport = transport;
     this.#startMs = env.clock.monotonicMs();
-    transport.register('hold.beat', (_, { from }) => {
+    transport.register(MESSAGES.holdBeat, (_, { from }) => {
       this.#lastContactMs.set(from, env.clock.monotonicMs());
       return this.#presumedDeadCounts.get(from) ?? 0;
     });
-    transport.register('hold.there', (body) => this.#confirmHeld(body as TxnId));
-    transport.register('hold.silent', (body) => this.#presumeDeadIfSilent(body as NodeId));
+    transport.register(MESSAGES.holdThere, (body) => this.#confirmHeld(body));
+    transport.register(MESSAGES.holdSilent, (body) => this.#presumeDeadIfSilent(body));
   }
 
   /**
@@ -97,7 +98,7 @@ export class AdvisoryLockMonitor {
   async enter(txnId: TxnId, hold: MonitoredLock): Promise<void> {
     for (let rounds = 0; !this.#hasLease(FRESH_MS); rounds++) {
       if (rounds === ROUNDS_MAX) throw partitionedError();
-      if (rounds > 0) await this.#env.scheduler.sleep(ANSWER_MS / 2);
+      if (rounds > 0) await this.#env.scheduler.sleep(ROUND_RETRY_MS);
       await this.#round();
     }
     this.#locks.set(txnId, hold);
@@ -123,14 +124,12 @@ export class AdvisoryLockMonitor {
   async isGone(txnId: TxnId): Promise<boolean> {
     const node = txnNode(txnId);
     if (node === this.#self) return !this.#confirmHeld(txnId);
-    const isThere = await this.#callPeer(node, 'hold.there', txnId);
-    if (isThere !== undefined) return isThere === false;
+    const isThere = await this.#transport.ask(node, MESSAGES.holdThere, txnId);
+    if (isThere !== undefined) return !isThere;
     const { acceptors } = this.#clock;
     if (!this.#areAcceptorsStable(acceptors)) return false;
     const others = this.#peers().filter((peer) => peer !== node);
-    const votes = await Promise.all(
-      others.map((peer) => this.#callPeer(peer, 'hold.silent', node)),
-    );
+    const votes = await this.#transport.askAll(others, MESSAGES.holdSilent, node);
     const silent = new Set(others.filter((_, i) => votes[i] === true));
     if (this.#presumeDeadIfSilent(node)) silent.add(this.#self);
     if (!this.#isQuorum(acceptors, silent)) return false;
@@ -187,8 +186,8 @@ export class AdvisoryLockMonitor {
       };
       note(this.#self);
       const asked = this.#peers().map(async (peer) => {
-        const count = await this.#callPeer(peer, 'hold.beat', null);
-        if (typeof count !== 'number') return;
+        const count = await this.#transport.ask(peer, MESSAGES.holdBeat, null);
+        if (count === undefined) return;
         this.#noteSuspicion(peer, count);
         note(peer);
       });
@@ -240,13 +239,6 @@ export class AdvisoryLockMonitor {
     if (this.#env.clock.monotonicMs() - heardMs <= SILENT_MS) return false;
     this.#presumedDeadCounts.set(node, (this.#presumedDeadCounts.get(node) ?? 0) + 1);
     return true;
-  }
-
-  /** Calls a peer. Returns undefined if the call fails or times out. */
-  #callPeer(peer: NodeId, method: string, body: unknown): Promise<unknown> {
-    return this.#transport
-      .call(peer, method, body, { timeoutMs: ANSWER_MS })
-      .catch(() => undefined);
   }
 }
 

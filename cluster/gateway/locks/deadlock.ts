@@ -29,7 +29,8 @@ import type { LockCensus } from './lock-census.ts';
 import type { Waiter } from './lock-waiters.ts';
 import { LockWaiters } from './lock-waiters.ts';
 import { serveOldProbes } from './old-probes.ts';
-import type { Cycle, WaitReport } from './wait-graph.ts';
+import type { Cycle } from './wait-graph.ts';
+import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
 import { findCycles, hasWaits } from './wait-graph.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
@@ -43,19 +44,6 @@ const REPORT_KEPT_MS = 5000;
 /** A confirmation that does not return is retried after this time, plus an allowance for each member of the cycle. */
 const CONFIRM_MS = 400;
 const CONFIRM_MEMBER_MS = 20;
-
-/** The field names of `SentReport` and `Confirmation` are part of the wire format. */
-interface SentReport extends WaitReport {
-  readonly from: NodeId;
-}
-
-interface Confirmation {
-  /** The unchecked part of the cycle. Each transaction should be waiting for the next one. The last is the victim. */
-  readonly rest: readonly TxnId[];
-  readonly length: number;
-  /** Identifies the victim's wait, so that a later wait of the same transaction is not aborted. */
-  readonly wait: number;
-}
 
 interface DetectorPorts {
   readonly env: Env;
@@ -81,8 +69,8 @@ export class DeadlockDetector {
     this.#ports = ports;
     this.#casts = new GatewayCasts(ports.self, ports.transport);
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
-    this.#casts.on('deadlock.waits', (body) => this.#onReport(body as SentReport));
-    this.#casts.on('deadlock.confirm', (body) => void this.#confirm(body as Confirmation));
+    this.#casts.on('deadlock.waits', (body) => this.#onReport(body));
+    this.#casts.on('deadlock.confirm', (body) => void this.#confirm(body));
     serveOldProbes(this.#casts, this.#waiters, (victim, length) => this.#abort(victim, length));
   }
 

@@ -6,38 +6,40 @@ import type { NodeId, TxnId } from '../../../src/base/ids.ts';
 import { makeAttemptId, txnNode } from '../../../src/base/ids.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
 import type { Transport } from '../../transport/transport.ts';
+import type { DeadlockBodies, Relayed } from '../../protocol/bodies/locks.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
+import type { PeerMessage } from '../../transport/peer-message.ts';
 
-type Method = `deadlock.${'waits' | 'confirm' | 'probe' | 'victim'}`;
+type Name = keyof DeadlockBodies;
+type Handlers = { [N in Name]?: (body: DeadlockBodies[N]) => void };
 
-/** The field names are part of the wire format. */
-interface Relayed {
-  /** A transaction id that names the receiving gateway. Older releases address these messages by transaction. */
-  readonly lockId: string;
-  readonly method: Method;
-  readonly body: object;
-}
+const BY_NAME: { readonly [N in Name]: PeerMessage<DeadlockBodies[N]> } = {
+  'deadlock.waits': MESSAGES.deadlockWaits,
+  'deadlock.confirm': MESSAGES.deadlockConfirm,
+  'deadlock.probe': MESSAGES.deadlockProbe,
+  'deadlock.victim': MESSAGES.deadlockVictim,
+};
 
 export class GatewayCasts {
   readonly #self: NodeId;
   readonly #transport: Transport;
-  readonly #handlers = new Map<Method, (body: unknown) => void>();
+  readonly #handlers: Handlers = {};
 
   constructor(self: NodeId, transport: Transport) {
     this.#self = self;
     this.#transport = transport;
-    transport.register('deadlock.relay', (relayed) => {
+    transport.register(MESSAGES.deadlockRelay, ({ lockId, method, body }) => {
       // A message is relayed only once. A lost message is sent again in a later round.
-      const { lockId, method, body } = relayed as Relayed;
       this.#deliver(txnNode(lockId as TxnId), method, body);
     });
   }
 
-  on(method: Method, handler: (body: unknown) => void): void {
-    this.#handlers.set(method, handler);
-    this.#transport.register(method, handler);
+  on<N extends Name>(method: N, handler: NonNullable<Handlers[N]>): void {
+    this.#handlers[method] = handler;
+    this.#transport.register<DeadlockBodies[N], unknown>(BY_NAME[method], handler);
   }
 
-  send(gateway: NodeId, method: Method, body: object): void {
+  send<N extends Name>(gateway: NodeId, method: N, body: DeadlockBodies[N]): void {
     const isNear = gateway === this.#self || this.#transport.isUp(gateway);
     const between = isNear ? undefined : this.#transport.peersUp()[0];
     if (between === undefined) {
@@ -45,11 +47,11 @@ export class GatewayCasts {
       return;
     }
     const relayed: Relayed = { lockId: makeAttemptId(TS_ZERO, gateway, 0), method, body };
-    this.#transport.cast(between, 'deadlock.relay', relayed);
+    this.#transport.cast(between, MESSAGES.deadlockRelay, relayed);
   }
 
-  #deliver(gateway: NodeId, method: Method, body: object): void {
-    if (gateway === this.#self) this.#handlers.get(method)?.(body);
-    else this.#transport.cast(gateway, method, body);
+  #deliver<N extends Name>(gateway: NodeId, method: N, body: DeadlockBodies[N]): void {
+    if (gateway === this.#self) this.#handlers[method]?.(body);
+    else this.#transport.cast(gateway, BY_NAME[method], body);
   }
 }

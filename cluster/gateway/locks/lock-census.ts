@@ -15,16 +15,11 @@ import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Grants } from './grants.ts';
+import type { CensusBody } from '../../protocol/bodies/locks.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
-const METHOD = 'lock.census';
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
 const TXNS_MAX = 1000;
-
-/** The field names are part of the wire format. */
-interface CensusBody {
-  readonly rangeId: number;
-  readonly lockIds: readonly string[];
-}
 
 export class LockCensus {
   readonly #self: NodeId;
@@ -47,7 +42,7 @@ export class LockCensus {
     this.#sender = ports.sender;
     this.#router = ports.router;
     this.#transport = ports.transport;
-    ports.transport.register(METHOD, (body, { from }) => this.#onCensus(from, body as CensusBody));
+    ports.transport.register(MESSAGES.lockCensus, (body, { from }) => this.#onCensus(from, body));
   }
 
   /** Registers a transaction. Must be called before its first lock request is sent. */
@@ -95,13 +90,13 @@ export class LockCensus {
   sendCensus(gateway: NodeId, range: RangeId, txnIds: readonly TxnId[]): void {
     const body: CensusBody = { rangeId: range, lockIds: txnIds.slice(0, TXNS_MAX) };
     if (gateway === this.#self) this.#onCensus(this.#self, body);
-    else this.#transport.cast(gateway, METHOD, body);
+    else this.#transport.cast(gateway, MESSAGES.lockCensus, body);
   }
 
   /** Handles a census on the gateway. The sender leads the range and has locks of the listed transactions. */
   #onCensus(leader: NodeId, { rangeId, lockIds }: CensusBody): void {
     this.#router.noteLeader(rangeId, leader);
-    for (const txnId of lockIds as readonly TxnId[]) {
+    for (const txnId of lockIds) {
       const owner = this.#txns.get(txnId);
       if (owner !== undefined && !(owner instanceof Cancellation)) owner.noteHeldAt(rangeId);
       if (owner !== undefined) continue;

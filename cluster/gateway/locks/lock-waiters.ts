@@ -13,7 +13,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersReply, BlockersRequest, LockWaits } from '../../protocol/requests.ts';
 import type { SendResult, RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
-import type { WaitReport } from './wait-graph.ts';
+import type { WaitReport } from '../../protocol/bodies/locks.ts';
 
 /** The delay before a wait is first checked with the leader. Most waits end sooner, and cause no message. */
 const FIRST_CHECK_MS = 100;

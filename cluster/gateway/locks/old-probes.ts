@@ -6,24 +6,13 @@
  *
  * A leader of that release is asked about each waiter separately.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
 import { txnNode } from '../../../src/base/ids.ts';
 import type { GatewayCasts } from './gateway-casts.ts';
 import type { LockWaiters, Waiter } from './lock-waiters.ts';
 import { youngestOf } from './wait-graph.ts';
+import type { Probe, Verdict } from '../../protocol/bodies/locks.ts';
 
 const PATH_MAX = 64;
-
-interface Probe {
-  /** The path from the transaction that started the probe to the one whose blockers are requested next. */
-  readonly path: readonly TxnId[];
-}
-
-interface Verdict {
-  readonly victim: TxnId;
-  /** The length of the cycle. The previous release does not send it. */
-  readonly length?: number;
-}
 
 export function serveOldProbes(
   casts: GatewayCasts,
@@ -45,9 +34,8 @@ export function serveOldProbes(
       casts.send(txnNode(verdict.victim), 'deadlock.victim', verdict);
     }
   };
-  casts.on('deadlock.probe', (body) => void follow(body as Probe));
-  casts.on('deadlock.victim', (body) => {
-    const { victim, length } = body as Verdict;
+  casts.on('deadlock.probe', (body) => void follow(body));
+  casts.on('deadlock.victim', ({ victim, length }) => {
     const waiter = waiters.of(victim);
     if (waiter !== undefined) abort(waiter, length);
   });

@@ -2,15 +2,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { LockWaits } from '../../protocol/requests.ts';
-
-/** The lock waits of one gateway's transactions. The field names are part of the wire format. */
-export interface WaitReport {
-  readonly waits: readonly LockWaits[];
-  /** Older releases neither send nor read the waits for reservations. */
-  readonly reservationWaits?: readonly LockWaits[];
-  /** Pairs of ids that belong to one session: it may hold locks under the first, and is waiting under the second. */
-  readonly aliases: readonly (readonly [TxnId, TxnId])[];
-}
+import type { WaitReport } from '../../protocol/bodies/locks.ts';
 
 /**
  * Each transaction waits for the next, and the last for the first. The first is the victim: the youngest of those that

@@ -1,6 +1,7 @@
 /** Broadcasts a best-effort hint that there are new notifications (LISTEN/NOTIFY) to read. The hint may be lost. */
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { Transport } from '../../transport/transport.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 export class WakeUps {
   readonly #transport: Transport;
@@ -10,7 +11,7 @@ export class WakeUps {
   constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
     this.#peers = peers;
-    transport.register('wake', () => {
+    transport.register(MESSAGES.wake, () => {
       for (const listener of this.#listeners) listener();
     });
   }
@@ -20,6 +21,6 @@ export class WakeUps {
   }
 
   send(): void {
-    for (const peer of this.#peers()) this.#transport.cast(peer, 'wake', null);
+    for (const peer of this.#peers()) this.#transport.cast(peer, MESSAGES.wake, null);
   }
 }

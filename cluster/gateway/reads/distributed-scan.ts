@@ -16,7 +16,7 @@ import { meterOf } from '../../../src/base/kv/meter.ts';
 import type { ScanPiece, ScanPieces } from '../../../src/base/kv/scan-programs.ts';
 import { meterStep } from '../metering.ts';
 import type { TxnServices } from '../txn-services.ts';
-import type { ScanStep, StepAnswer } from './leader-scans.ts';
+import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
 
 const FIRST_STEP_BYTES = 64 << 10;
 const STEP_BYTES_MAX = 8 << 20;

@@ -12,48 +12,23 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { DecodedColumns, PackedPart } from '../../../src/base/packed-rows.ts';
 import { sizeOfPart, unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { Key } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Env } from '../../../src/base/env/env.ts';
-import type {
-  KvClient,
-  KvCursor,
-  KvRow,
-  ScanRunner,
-  TableFence,
-} from '../../../src/base/kv/kv-client.ts';
+import type { KvClient, KvCursor, KvRow, ScanRunner } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { TransportError } from '../../transport/transport.ts';
+import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
-const METHOD = 'scan.step';
 /**
  * The maximum number of concurrent steps on a node. Further steps are declined, and the requester scans those rows
  * itself.
  */
 const STEPS_MAX = 16;
 const STEP_MS = 200;
-/** The timeout for a remote step, which may be blocked by an undecided transaction or a stalled node. */
-const TIMEOUT_MS = 2000;
 /** A step with a larger result is declined, because pushing it down does not save enough traffic. */
 const ANSWER_BYTES_MAX = 1 << 20;
-
-export interface ScanStep {
-  readonly program: Uint8Array;
-  readonly table: TableFence;
-  readonly span: Span;
-  readonly ts: Timestamp;
-  /** The step ends at the first row page boundary after it has read this many bytes. */
-  readonly limitBytes: number;
-}
-
-export interface StepAnswer {
-  readonly bytes: Uint8Array;
-  readonly readBytes: number;
-  /** The key at which the next step starts, or null if the span is finished. */
-  readonly resume: Key | null;
-}
 
 interface Running {
   readonly kv: Pick<KvClient, 'begin'>;
@@ -62,16 +37,14 @@ interface Running {
 
 export class LeaderScans {
   readonly #env: Env;
-  readonly #self: NodeId;
   readonly #transport: Transport;
   #running: Running | undefined;
   #steps = 0;
 
-  constructor(env: Env, self: NodeId, transport: Transport) {
+  constructor(env: Env, transport: Transport) {
     this.#env = env;
-    this.#self = self;
     this.#transport = transport;
-    transport.register(METHOD, (step, call) => this.#run(step as ScanStep, call.cancellation()));
+    transport.register(MESSAGES.scanStep, (step, call) => this.#run(step, call.cancellation()));
   }
 
   runWith(kv: Running['kv'], runner: ScanRunner): void {
@@ -87,14 +60,7 @@ export class LeaderScans {
     step: ScanStep,
     cancellation: Cancellation,
   ): Promise<StepAnswer | null> {
-    if (node === this.#self) return this.#run(step, cancellation);
-    try {
-      const options = { timeoutMs: TIMEOUT_MS, cancellation };
-      return (await this.#transport.call(node, METHOD, step, options)) as StepAnswer | null;
-    } catch (error) {
-      if (error instanceof TransportError) return null;
-      throw error;
-    }
+    return (await this.#transport.ask(node, MESSAGES.scanStep, step, { cancellation })) ?? null;
   }
 
   async #run(step: ScanStep, cancellation: Cancellation): Promise<StepAnswer | null> {

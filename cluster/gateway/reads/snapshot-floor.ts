@@ -19,6 +19,7 @@ import type { Env } from '../../../src/base/env/env.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 const REPORT_MS = 500;
 const FORGET_MS = 60_000;
@@ -48,9 +49,9 @@ export class SnapshotFloor {
   constructor(ports: SnapshotFloorPorts) {
     this.#ports = ports;
     this.#expectPeers();
-    ports.transport.register('snapshots.oldest', (body, { from }) => {
-      if (typeof body === 'number') this.#note(from, body as Timestamp);
-    });
+    ports.transport.register(MESSAGES.oldestSnapshot, (oldest, { from }) =>
+      this.#note(from, oldest),
+    );
   }
 
   start(): void {
@@ -60,7 +61,7 @@ export class SnapshotFloor {
     this.#publish();
     const oldest = snapshots.oldest();
     this.#expectPeers();
-    for (const peer of peers()) transport.cast(peer, 'snapshots.oldest', oldest);
+    for (const peer of peers()) transport.cast(peer, MESSAGES.oldestSnapshot, oldest);
   }
 
   stop(): void {

@@ -26,9 +26,14 @@ import type {
   RangeRequest,
   ReleaseRequest,
   Unrouted,
+  GetRequest,
+  PrepareRequest,
+  RunRequest,
+  ScanRequest,
 } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
 import type { Meter } from '../../../src/base/kv/meter.ts';
+import { waitsForLocks } from '../../protocol/request-traits.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;
@@ -195,9 +200,7 @@ export class RangeRouter {
     for (let tries = 1; ; tries++) {
       const tookMs = clock.monotonicMs() - askedMs;
       // Time spent in the queue for a lock or a reservation does not count against the deadline for finding a leader.
-      const isQueued =
-        request.kind === 'lock' || ('reservation' in request && request.reservation !== undefined);
-      if (isQueued) deadline += Math.max(0, tookMs - LEADER_ANSWERS_MS);
+      if (waitsForLocks(request)) deadline += Math.max(0, tookMs - LEADER_ANSWERS_MS);
       if (attempted.kind === 'reply' && isAnswer(attempted.reply)) {
         return attempted.reply;
       }
@@ -339,7 +342,7 @@ export class RangeRouter {
 /**
  * Returns the request with the range's id and generation added. Frequent request kinds are copied field by field. An
  * object spread is several times slower in V8, and its many hidden classes would also slow down the code that reads the
- * request.
+ * request. `Required` makes the compiler reject a copy that omits an optional field.
  */
 function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): RangeRequest {
   switch (request.kind) {
@@ -355,7 +358,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         openedBy,
         reservation,
         isNonTransactional,
-      };
+      } satisfies Required<GetRequest>;
     }
     case 'scan':
       return {
@@ -372,7 +375,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         reservation: request.reservation,
         isPacked: request.isPacked,
         decodedOf: request.decodedOf,
-      };
+      } satisfies Required<ScanRequest>;
     case 'lock':
       return {
         kind: request.kind,
@@ -392,7 +395,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         alsoRead: request.alsoRead,
         inSpans: request.inSpans,
         isAhead: request.isAhead,
-      };
+      } satisfies Required<LockRequest>;
     case 'prepare':
       return {
         kind: request.kind,
@@ -415,7 +418,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         anchor: request.anchor,
         participants: request.participants,
         span: request.span,
-      };
+      } satisfies Required<PrepareRequest>;
     case 'run':
       return {
         kind: request.kind,
@@ -428,7 +431,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         readTs: request.readTs,
         timeoutMs: request.timeoutMs,
         program: request.program,
-      };
+      } satisfies Required<RunRequest>;
     default:
       return { ...request, rangeId, generation };
   }

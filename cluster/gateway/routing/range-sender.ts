@@ -18,6 +18,8 @@ import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
 import { meterRequest, meterRound } from '../metering.ts';
 import type { Span } from '../../../src/base/span.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
+import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';
 
 export interface LocalRanges {
   /** Returns the descriptors of the local replicas that overlap the span. */
@@ -106,29 +108,17 @@ export class RangeSender {
   cast(to: NodeId, request: RangeRequest): void {
     count(this.#counters, request.kind, to === this.self);
     if (to === this.self) void this.#local.handle(request, undefined);
-    else this.#transport.cast(to, 'range', request);
+    else this.#transport.cast(to, MESSAGES.range, request);
   }
 
   #sendRemote(to: NodeId, request: RangeRequest, options: SendOptions): Promise<SendResult> {
-    return this.#transport.call(to, 'range', request, options).then(onAnswer, onFailure);
+    return this.#transport.call(to, MESSAGES.range, request, options).then(onAnswer, onFailure);
   }
 }
 
-/**
- * Returns whether the request can wait in the queue for a lock or a reservation. Only such requests are cancelled at
- * the leader when the sender gives up.
- */
-export function waitsForLocks(request: RangeRequest): boolean {
-  const { kind } = request;
-  if (kind === 'get' || kind === 'scan') return request.reservation !== undefined;
-  return kind === 'lock' || kind === 'run';
-}
-
 function count(counters: Counters, kind: RangeRequest['kind'], isLocal: boolean): void {
-  switch (kind) {
-    case 'get':
-    case 'scan':
-    case 'revalidate':
+  switch (REQUEST_TRAITS[kind].role) {
+    case 'read':
       if (isLocal) counters.rangeReadsLocal++;
       else counters.rangeReadsRemote++;
       return;
@@ -136,12 +126,11 @@ function count(counters: Counters, kind: RangeRequest['kind'], isLocal: boolean)
       if (isLocal) counters.rangeLocksLocal++;
       else counters.rangeLocksRemote++;
       return;
-    case 'prepare':
-    case 'run':
+    case 'commit':
       if (isLocal) counters.rangePreparesLocal++;
       else counters.rangePreparesRemote++;
       return;
-    default:
+    case 'other':
       if (isLocal) counters.rangeOthersLocal++;
       else counters.rangeOthersRemote++;
   }
@@ -150,8 +139,8 @@ function count(counters: Counters, kind: RangeRequest['kind'], isLocal: boolean)
 const UNKNOWN: SendResult = { kind: 'unknown' };
 const UNSENT: SendResult = { kind: 'unsent' };
 
-function onAnswer(reply: unknown): SendResult {
-  return { kind: 'reply', reply: reply as RangeReply };
+function onAnswer(reply: RangeReply): SendResult {
+  return { kind: 'reply', reply };
 }
 
 function onFailure(error: unknown): SendResult {

@@ -11,10 +11,11 @@ import type { RaftGroup } from '../raft-group.ts';
 import type {
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
-  HeartbeatPorts,
   QuiesceOffer,
-} from './coalesced-heartbeats.ts';
-import { HEARTBEAT_REPLY_METHOD, randomId } from './coalesced-heartbeats.ts';
+} from '../../protocol/bodies/heartbeats.ts';
+import type { HeartbeatPorts } from './coalesced-heartbeats.ts';
+import { randomId } from './coalesced-heartbeats.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 export interface FollowerPorts extends HeartbeatPorts {
   readonly group: (range: RangeId) => RaftGroup | undefined;
@@ -78,7 +79,7 @@ export class QuiescentFollowers {
       woken: session.woken,
     };
     session.woken = [];
-    transport.cast(from, HEARTBEAT_REPLY_METHOD, answer);
+    transport.cast(from, MESSAGES.quietAnswer, answer);
   }
 
   /**

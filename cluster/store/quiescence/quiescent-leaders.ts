@@ -16,10 +16,11 @@ import type { RaftGroup } from '../raft-group.ts';
 import type {
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
-  HeartbeatPorts,
   QuiesceOffer,
-} from './coalesced-heartbeats.ts';
-import { HEARTBEAT_METHOD, randomId } from './coalesced-heartbeats.ts';
+} from '../../protocol/bodies/heartbeats.ts';
+import type { HeartbeatPorts } from './coalesced-heartbeats.ts';
+import { randomId } from './coalesced-heartbeats.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 export interface LeaderPorts extends HeartbeatPorts {
   readonly onQuiesce: (group: RaftGroup) => void;
@@ -101,7 +102,7 @@ export class QuiescentLeaders {
       };
       link.offers = [];
       link.woken = [];
-      transport.cast(link.peer, HEARTBEAT_METHOD, beat);
+      transport.cast(link.peer, MESSAGES.quietBeat, beat);
     }
   }
 

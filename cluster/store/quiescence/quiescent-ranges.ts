@@ -12,14 +12,10 @@ import type { NodeId, RangeId } from '../../../src/base/ids.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { nextCampaigners } from '../campaigns.ts';
 import type { RaftGroup } from '../raft-group.ts';
-import type {
-  CoalescedHeartbeat,
-  CoalescedHeartbeatReply,
-  HeartbeatPorts,
-} from './coalesced-heartbeats.ts';
-import { HEARTBEAT_REPLY_METHOD, HEARTBEAT_METHOD } from './coalesced-heartbeats.ts';
+import type { HeartbeatPorts } from './coalesced-heartbeats.ts';
 import { QuiescentFollowers } from './quiescent-followers.ts';
 import { QuiescentLeaders } from './quiescent-leaders.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 export interface QuiescencePorts extends HeartbeatPorts {
   readonly transport: Pick<Transport, 'cast' | 'isUp' | 'register' | 'onPeerChange'>;
@@ -70,11 +66,11 @@ export class QuiescentRanges {
     this.#leaders = new QuiescentLeaders(both);
     this.#followers = new QuiescentFollowers(both);
     const { transport, listensTo } = ports;
-    transport.register(HEARTBEAT_METHOD, (body, { from }) => {
-      if (listensTo(from)) this.#followers.onHeartbeat(from, body as CoalescedHeartbeat);
+    transport.register(MESSAGES.quietBeat, (body, { from }) => {
+      if (listensTo(from)) this.#followers.onHeartbeat(from, body);
     });
-    transport.register(HEARTBEAT_REPLY_METHOD, (body, { from }) => {
-      if (listensTo(from)) this.#leaders.onHeartbeatReply(from, body as CoalescedHeartbeatReply);
+    transport.register(MESSAGES.quietAnswer, (body, { from }) => {
+      if (listensTo(from)) this.#leaders.onHeartbeatReply(from, body);
     });
     transport.onPeerChange((peer) => this.#leaders.onPeerChange(peer));
   }

@@ -7,14 +7,11 @@ import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../../functions/eval-context.ts';
-import type { FirstRunsQuestion } from '../conflicts/first-runs.ts';
-import type { LearnedQuestion } from '../conflicts/learned-reads.ts';
-import type { NumbersQuestion, UnusedQuestion } from '../sequences/sequence-questions.ts';
-import type { ReleaseQuestion, ReserveQuestion } from '../sequences/sequence-reserves.ts';
 import type { SessionEncryption } from '../session-api.ts';
 import type { KnownSession, SessionActivity } from './known-session.ts';
 import type { SharedState } from '../node/shared-state.ts';
-import type { StatementStatsFilter } from '../stats/statement-stats.ts';
+import { QUESTIONS } from '../questions.ts';
+import type { PeerQuestion } from '../../../src/base/kv/peer-question.ts';
 
 /** A session as reported by its node. */
 export interface ReportedSession extends SessionActivity {
@@ -35,7 +32,7 @@ export interface NodeView {
   readonly queues: readonly LockQueue[];
 }
 
-interface SignalRequest {
+export interface SignalRequest {
   readonly pid: number;
   readonly signal: BackendSignal;
   /** OID of the role that sends the signal. */
@@ -43,54 +40,43 @@ interface SignalRequest {
   readonly isSuperuser: boolean;
 }
 
-type Question =
-  | ReserveQuestion
-  | ReleaseQuestion
-  | NumbersQuestion
-  | UnusedQuestion
-  | { readonly kind: 'sessions' | 'statements' | 'conflicts' | 'reset conflicts' }
-  | LearnedQuestion
-  | FirstRunsQuestion
-  | { readonly kind: 'reset statements'; readonly place: StatementStatsFilter }
-  | ({ readonly kind: 'signal' } & SignalRequest);
-
 export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
 
-/**
- * Answers a peer's request for this node's sessions, statistics or sequence values, or to signal a session.
- */
-export function answerPeer(shared: SharedState, question: unknown): unknown {
-  const asked = question as Question;
-  switch (asked.kind) {
-    case 'sessions':
-      return localNodeView(shared);
-    case 'statements':
-      return shared.statementCounts.all();
-    case 'reset statements':
-      shared.statementCounts.reset(asked.place);
+/** Answers the peers' requests for this node's sessions, statistics or sequence values, or to signal a session. */
+export function answerPeers(shared: SharedState): void {
+  const {
+    kv: { peers },
+    statementCounts,
+    conflictCounts,
+    reserves,
+    databases,
+    learnedReads,
+    firstRuns,
+  } = shared;
+  const acknowledge = <Request extends object>(
+    question: PeerQuestion<Request, true>,
+    act: (request: Request) => void,
+  ): void =>
+    peers.onQuestion(question, (request) => {
+      act(request);
       return true;
-    case 'conflicts':
-      return shared.conflictCounts.all();
-    case 'reset conflicts':
-      shared.conflictCounts.reset();
-      return true;
-    case 'reserve':
-      return shared.reserves.answer(asked);
-    case 'release reserves':
-      return shared.reserves.releaseAll();
-    case 'numbers':
-      return shared.databases.stateOf(asked.database).sequences.answerNumbers(asked);
-    case 'unused numbers':
-      return shared.databases.stateOf(asked.database).sequences.answerUnused(asked);
-    case 'read sites':
-      shared.learnedReads.merge(asked.sites);
-      return true;
-    case 'first runs':
-      shared.firstRuns.merge(asked);
-      return true;
-    case 'signal':
-      return signalHere(shared, asked);
-  }
+    });
+  peers.onQuestion(QUESTIONS.sessions, () => localNodeView(shared));
+  peers.onQuestion(QUESTIONS.signal, (request) => signalHere(shared, request));
+  peers.onQuestion(QUESTIONS.statements, () => statementCounts.all());
+  acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
+  peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
+  acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
+  acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
+  acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
+  peers.onQuestion(QUESTIONS.reserve, (request) => reserves.answer(request));
+  peers.onQuestion(QUESTIONS.releaseReserves, () => reserves.releaseAll());
+  peers.onQuestion(QUESTIONS.numbers, (request) =>
+    databases.stateOf(request.database).sequences.answerNumbers(request),
+  );
+  peers.onQuestion(QUESTIONS.unusedNumbers, (request) =>
+    databases.stateOf(request.database).sequences.answerUnused(request),
+  );
 }
 
 function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): NodeView {
@@ -123,8 +109,7 @@ function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): 
 export async function allNodes(
   shared: Pick<SharedState, 'kv' | 'sessions'>,
 ): Promise<readonly NodeView[]> {
-  const question: Question = { kind: 'sessions' };
-  const others = (await shared.kv.askPeers(question)) as readonly NodeView[];
+  const others = await shared.kv.peers.askPeers(QUESTIONS.sessions, {});
   return [localNodeView(shared), ...others];
 }
 
@@ -134,9 +119,7 @@ export async function sessionsOfNode(
   node: NodeId,
 ): Promise<readonly ReportedSession[] | undefined> {
   if (node === shared.kv.nodeId) return localNodeView(shared).sessions;
-  const question: Question = { kind: 'sessions' };
-  const [view] = (await shared.kv.askPeers(question, node)) as readonly NodeView[];
-  return view?.sessions;
+  return (await shared.kv.peers.askPeer(node, QUESTIONS.sessions, {}))?.sessions;
 }
 
 /**
@@ -173,7 +156,6 @@ export async function signalElsewhere(
   { kv }: Pick<SharedState, 'kv'>,
   request: SignalRequest,
 ): Promise<SignalResult> {
-  const question: Question = { kind: 'signal', ...request };
-  const answers = (await kv.askPeers(question)) as readonly SignalResult[];
+  const answers = await kv.peers.askPeers(QUESTIONS.signal, request);
   return answers.find((answer) => answer !== 'nobody') ?? 'nobody';
 }

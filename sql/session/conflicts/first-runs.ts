@@ -11,6 +11,7 @@
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import { LruCache } from '../node/lru-cache.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
+import { QUESTIONS } from '../questions.ts';
 
 const SITES_MAX = 16_384;
 /** The wait ends if the first session is idle or blocked for this part of the timeout. */
@@ -24,9 +25,8 @@ export interface RunningSession {
   readonly signal: AbortSignal;
 }
 
-/** The sites whose first execution has begun or ended on the sending node. Nodes of older releases ignore it. */
+/** The sites whose first execution has begun or ended on the sending node. */
 export interface FirstRunsQuestion {
-  readonly kind: 'first runs';
   readonly begun: string[];
   readonly ended: string[];
 }
@@ -43,12 +43,12 @@ interface Run {
 }
 
 export class FirstRuns {
-  readonly #kv: Pick<KvClient, 'askPeers'>;
+  readonly #kv: Pick<KvClient, 'peers'>;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #sites = new LruCache<string, Run | 'done'>(SITES_MAX);
   #unsent: FirstRunsQuestion | undefined;
 
-  constructor(kv: Pick<KvClient, 'askPeers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+  constructor(kv: Pick<KvClient, 'peers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
     this.#kv = kv;
     this.#env = env;
   }
@@ -107,10 +107,10 @@ export class FirstRuns {
   /** Returns the message that is sent after this event-loop iteration, and so after what the execution has learned. */
   #nextMessage(): FirstRunsQuestion {
     if (this.#unsent !== undefined) return this.#unsent;
-    const question: FirstRunsQuestion = { kind: 'first runs', begun: [], ended: [] };
+    const question: FirstRunsQuestion = { begun: [], ended: [] };
     this.#env.scheduler.defer(() => {
       this.#unsent = undefined;
-      void this.#kv.askPeers(question);
+      void this.#kv.peers.askPeers(QUESTIONS.firstRuns, question);
     });
     return (this.#unsent = question);
   }

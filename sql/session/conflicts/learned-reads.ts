@@ -16,6 +16,7 @@ import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { ReadOutcome, ReservationMode } from '../../../src/base/kv/read-advisor.ts';
 import type { SessionEnv } from '../session-env.ts';
 import { ReservationBenefit } from './reservation-benefit.ts';
+import { QUESTIONS } from '../questions.ts';
 
 export const SITES_MAX = 4096;
 const MINUTE_MS = 60_000;
@@ -56,11 +57,6 @@ export interface ReadSite {
   writing: number;
 }
 
-export interface LearnedQuestion {
-  readonly kind: 'read sites';
-  readonly sites: readonly ReadSite[];
-}
-
 interface Scored {
   readonly site: ReadSite;
   runs: number;
@@ -71,7 +67,7 @@ interface Scored {
 export class LearnedReads {
   /** Called when this node has learned something that is worth storing. */
   onLearned: () => void = () => undefined;
-  readonly #kv: Pick<KvClient, 'askPeers'>;
+  readonly #kv: Pick<KvClient, 'peers'>;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   /** The sites in order of use. */
   readonly #sites = new Map<string, Scored>();
@@ -79,7 +75,7 @@ export class LearnedReads {
   readonly #unsent = new Set<ReadSite>();
   readonly #benefit = new ReservationBenefit();
 
-  constructor(kv: Pick<KvClient, 'askPeers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+  constructor(kv: Pick<KvClient, 'peers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
     this.#kv = kv;
     this.#env = env;
   }
@@ -203,13 +199,13 @@ export class LearnedReads {
     else this.#countByTable.set(table, count);
   }
 
-  /** Sends one message for each event-loop iteration. Nodes of older releases ignore it. */
+  /** Sends one message for each event-loop iteration. */
   #send(site: ReadSite): void {
     if (this.#unsent.size === 0) {
       this.#env.scheduler.defer(() => {
-        const question: LearnedQuestion = { kind: 'read sites', sites: [...this.#unsent] };
+        const sites = [...this.#unsent];
         this.#unsent.clear();
-        void this.#kv.askPeers(question);
+        void this.#kv.peers.askPeers(QUESTIONS.readSites, { sites });
       });
     }
     this.#unsent.add(site);

@@ -2,7 +2,7 @@
  * The requests with which a node gets sequence values from the leader of the sequence's range, and returns unused ones.
  * The asking session has already checked its privileges.
  *
- * A leader may decline, and an older release answers nothing or an unrelated string. The asking node then runs its own
+ * A leader may decline, and one of an older release is not asked. The asking node then runs its own
  * transaction, which also produces the right error if the sequence is exhausted or has changed.
  */
 import type { NodeId } from '../../../src/base/ids.ts';
@@ -11,15 +11,9 @@ import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
-
-/**
- * Longer than the leader may wait for the sequence's row lock, for the previous batch and for this one. Giving up
- * earlier would leave a gap. A request to a dead or partitioned leader fails as soon as the transport notices.
- */
-const ANSWER_MAX_MS = 25_000;
+import { QUESTIONS } from '../questions.ts';
 
 export interface NumbersQuestion extends Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
-  readonly kind: 'numbers';
   /** OID of the sequence's database. */
   readonly database: number;
   readonly count: number;
@@ -33,7 +27,6 @@ export type NumbersAnswer =
 
 /** The answer is false if the node has no open reserve, and has therefore done nothing. */
 export interface UnusedQuestion extends UnusedNumbers {
-  readonly kind: 'unused numbers';
   readonly database: number;
   readonly stateId: string;
 }
@@ -55,9 +48,8 @@ export class SequenceQuestions {
   ): Promise<TakenNumbers | undefined> {
     const { id, version, stateId } = sequence;
     const database = this.#database;
-    const question: NumbersQuestion = { kind: 'numbers', database, id, version, stateId, count };
-    const answer = (await this.#kv.askPeer(leader, question, ANSWER_MAX_MS)) as
-      NumbersAnswer | undefined;
+    const question: NumbersQuestion = { database, id, version, stateId, count };
+    const answer = await this.#kv.peers.askPeer(leader, QUESTIONS.numbers, question);
     if (answer === 'locked')
       throw new KvError('lock_timeout', 'another transaction is changing the sequence');
     if (typeof answer !== 'object') return undefined;
@@ -71,7 +63,7 @@ export class SequenceQuestions {
    */
   async giveBack(node: NodeId, stateId: string, unused: UnusedNumbers): Promise<boolean> {
     const database = this.#database;
-    const question: UnusedQuestion = { kind: 'unused numbers', database, stateId, ...unused };
-    return (await this.#kv.askPeer(node, question)) !== false;
+    const question: UnusedQuestion = { database, stateId, ...unused };
+    return (await this.#kv.peers.askPeer(node, QUESTIONS.unusedNumbers, question)) !== false;
   }
 }

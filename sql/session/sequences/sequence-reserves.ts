@@ -21,6 +21,7 @@ import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';
 import type { SessionEnv } from '../session-env.ts';
+import { QUESTIONS } from '../questions.ts';
 
 /** Size of the first reserve. When a reserve is used up, the next one is `AHEAD_GROWTH` times as large. */
 const AHEAD_MIN = 32;
@@ -56,13 +57,8 @@ interface Busy {
 }
 
 export interface ReserveQuestion {
-  readonly kind: 'reserve';
   readonly takeId: string | undefined;
   readonly closes: boolean;
-}
-
-export interface ReleaseQuestion {
-  readonly kind: 'release reserves';
 }
 
 /** An allocation that is about to be committed. */
@@ -169,10 +165,12 @@ export class SequenceReserves {
   async exact(stored: State, closes: boolean): Promise<State> {
     const { last, isCalled, takeId, keeper } = stored;
     if (keeper === undefined) return stored;
-    const question: ReserveQuestion = { kind: 'reserve', takeId, closes };
-    const isHere = keeper === this.#kv.nodeId;
-    const [said] = isHere ? [this.answer(question)] : await this.#kv.askPeers(question, keeper);
-    return said instanceof Uint8Array ? decodeState(said) : { last, isCalled, takeId };
+    const question: ReserveQuestion = { takeId, closes };
+    const said =
+      keeper === this.#kv.nodeId
+        ? this.answer(question)
+        : await this.#kv.peers.askPeer(keeper, QUESTIONS.reserve, question);
+    return said === undefined ? { last, isCalled, takeId } : decodeState(said);
   }
 
   /**
@@ -209,8 +207,10 @@ export class SequenceReserves {
         timer.cancel();
         resolve();
       };
-      const question: ReleaseQuestion = { kind: 'release reserves' };
-      Promise.all([this.releaseAll(), this.#kv.askPeers(question)]).then(finish, finish);
+      Promise.all([this.releaseAll(), this.#kv.peers.askPeers(QUESTIONS.releaseReserves, {})]).then(
+        finish,
+        finish,
+      );
     });
   }
 

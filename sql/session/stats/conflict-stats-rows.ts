@@ -4,15 +4,14 @@ import { microsOf } from '../session-env.ts';
 import type { ConflictStatsEntry } from './conflict-stats.ts';
 import { CONFLICT_EVENTS, addEntry } from './conflict-stats.ts';
 import type { SessionWith } from '../state/session-context.ts';
+import { QUESTIONS } from '../questions.ts';
 
 /** `isSeen` returns whether the current user may see the statements of a role. */
 export async function conflictStatsRows(
   { shared }: SessionWith<'shared.conflictCounts' | 'shared.kv'>,
   isSeen: (role: number) => boolean,
 ): Promise<Iterable<SystemRow>> {
-  const answers = await shared.kv.askPeers({ kind: 'conflicts' });
-  // An older release, or a node whose SQL layer has not started yet, does not answer with a list.
-  const others = answers.filter(Array.isArray).flat() as ConflictStatsEntry[];
+  const others = (await shared.kv.peers.askPeers(QUESTIONS.conflicts, {})).flat();
   const sums = new Map<string, ConflictStatsEntry>();
   for (const entry of [...others, ...shared.conflictCounts.all()]) addEntry(sums, entry);
   return Array.from(sums.values(), (sum): SystemRow => {
@@ -36,6 +35,6 @@ export async function resetConflictStats({
   shared,
 }: SessionWith<'shared.conflictCounts' | 'shared.kv'>): Promise<Iterable<SystemRow>> {
   shared.conflictCounts.reset();
-  await shared.kv.askPeers({ kind: 'reset conflicts' });
+  await shared.kv.peers.askPeers(QUESTIONS.resetConflicts, {});
   return [];
 }

@@ -13,6 +13,7 @@ import type {
 } from './statement-stats.ts';
 import { addTo, keyOf } from './statement-stats.ts';
 import type { SessionWith } from '../state/session-context.ts';
+import { QUESTIONS } from '../questions.ts';
 
 const ZEROS: Readonly<Record<string, Datum>> = { int8: 0n, float8: 0, numeric: DECIMAL_ZERO };
 const UNTRACKED_ZEROS: SystemRow = Object.fromEntries(
@@ -34,9 +35,7 @@ async function statsOfAllNodes({
       },
     );
   }
-  const answers = await shared.kv.askPeers({ kind: 'statements' });
-  // A node whose SQL layer has not started yet answers with undefined.
-  const others = answers.filter((each) => typeof each === 'object') as NodeStatementStats[];
+  const others = await shared.kv.peers.askPeers(QUESTIONS.statements, {});
   return [shared.statementCounts.all(), ...others];
 }
 
@@ -95,6 +94,6 @@ export async function resetStatementStats(
     id: id === 0n ? undefined : digits.padStart(16, '0'),
   };
   shared.statementCounts.reset(place);
-  await shared.kv.askPeers({ kind: 'reset statements', place });
+  await shared.kv.peers.askPeers(QUESTIONS.resetStatements, { place });
   return [];
 }

@@ -5,7 +5,6 @@
 import { nodeId } from '../../base/ids.ts';
 import type { HttpAnswer } from '../../base/env/http.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
-import { TransportError } from '../../../cluster/transport/transport.ts';
 import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
 import type { About } from './api.ts';
 import { LISTED_MAX } from './bounds.ts';
@@ -22,6 +21,8 @@ import { PromptSessions } from './prompt/prompt-sessions.ts';
 import { TableNames } from './table-names.ts';
 import type { MakeReplay } from './replay-cache.ts';
 import { ReplayCache } from './replay-cache.ts';
+import { CONSOLE_MESSAGES } from './console-messages.ts';
+import type { NodeId } from '../../base/ids.ts';
 
 export interface ConsolePorts extends Pick<PromptPorts, 'verifyPassword'> {
   readonly node: QuorateNode;
@@ -34,16 +35,11 @@ export interface ConsolePorts extends Pick<PromptPorts, 'verifyPassword'> {
   readonly whyNoPrompt: (caller: Caller) => string | undefined;
 }
 
-type PeerCall<Q, A> = (node: number, question: Q) => Promise<A | undefined>;
-
-const ANSWER_MAX_MS = 1000;
 /**
  * Minimum interval between measurements of peer round-trip times, each of which takes several exchanges with every
  * peer.
  */
 const MEASURE_PEERS_MS = 10_000;
-/** How long to stop querying a peer whose version has no console, because such a peer logs every request. */
-const OLDER_PEER_RETRY_MS = 60_000;
 
 export class NodeConsole {
   readonly #ports: ConsolePorts;
@@ -51,9 +47,6 @@ export class NodeConsole {
   readonly #reporter: NodeReporter;
   readonly #overview: Overview;
   readonly #replays: ReplayCache;
-  readonly #requestRanges: PeerCall<null, readonly LedRange[]>;
-  /** For each peer of an older version, the time until which it is not queried. */
-  readonly #olderUntilMs = new Map<number, number>();
   readonly #prompt: PromptSessions;
   #measureAtMs = 0;
 
@@ -63,14 +56,16 @@ export class NodeConsole {
     this.#replays = new ReplayCache(ports.makeReplay, node.env.scheduler);
     this.#names = new TableNames(onlooker, node.env);
     this.#reporter = new NodeReporter(node, (table) => this.#names.of(table));
-    const askReading = this.#registerRpc<null, Reading>('console.reading', () => this.reading());
-    this.#requestRanges = this.#registerRpc('console.ranges', () => this.#ledRanges());
+    const { transport } = node;
+    transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
+    transport.register(CONSOLE_MESSAGES.reading, () => this.reading());
+    transport.register(CONSOLE_MESSAGES.ranges, () => this.#ledRanges());
     this.#overview = new Overview({
       clock: node.env.clock,
       seenFrom: node.id,
       members: () => this.#members(),
-      reportOf: this.#registerRpc('console.part', (look: RangeSelection) => this.part(look)),
-      readingOf: (id) => askReading(id, null),
+      reportOf: (id, look) => transport.ask(nodeId(id), CONSOLE_MESSAGES.report, look),
+      readingOf: (id) => transport.ask(nodeId(id), CONSOLE_MESSAGES.reading, null),
       faults: () => undefined,
     });
     this.#prompt = new PromptSessions({
@@ -82,8 +77,6 @@ export class NodeConsole {
       cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
       notableRanges: () => this.#notableRanges(),
     });
-    // A peer that reconnects may have been upgraded.
-    node.transport.onPeerChange((peer) => this.#olderUntilMs.delete(peer));
   }
 
   part(look: RangeSelection): NodeReport {
@@ -140,11 +133,12 @@ export class NodeConsole {
   }
 
   async #notableRanges(): Promise<readonly LedRange[]> {
-    const all = await Promise.all(this.#members().map((id) => this.#requestRanges(id, null)));
+    const { transport } = this.#ports.node;
+    const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, null);
     return notable(all.flatMap((ranges) => ranges ?? []));
   }
 
-  #members(): readonly number[] {
+  #members(): readonly NodeId[] {
     return this.#ports.node.membership.current.nodes.map(({ id }) => id);
   }
 
@@ -158,26 +152,6 @@ export class NodeConsole {
         return { id, start, leader, bytes, requestsPerSecond: Math.round(load) };
       }),
     );
-  }
-
-  /** Registers an RPC handler, and returns a function that calls it on any node, including this one. */
-  #registerRpc<Q, A>(method: string, answer: (question: Q) => A): PeerCall<Q, A> {
-    const { transport, env, id: self } = this.#ports.node;
-    transport.register(method, (question) => answer(question as Q));
-    return async (node, question) => {
-      if (node === self) return answer(question);
-      if (env.clock.monotonicMs() < (this.#olderUntilMs.get(node) ?? 0)) return undefined;
-      try {
-        return (await transport.call(nodeId(node), method, question, {
-          timeoutMs: ANSWER_MAX_MS,
-        })) as A;
-      } catch (error) {
-        if (!(error instanceof TransportError)) throw error;
-        const untilMs = env.clock.monotonicMs() + OLDER_PEER_RETRY_MS;
-        if (error.code === 'remote') this.#olderUntilMs.set(node, untilMs);
-        return undefined;
-      }
-    };
   }
 }
 

@@ -99,7 +99,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     closedTimes: parts.closedTimes,
     schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
     wakeUps: new WakeUps(transport, peers),
-    leaderScans: new LeaderScans(env, self, transport),
+    leaderScans: new LeaderScans(env, transport),
     questions: new PeerQuestions(transport, peers),
     nodes: () => membership.current.nodes.map(({ id }) => parts.nodeInfo(id)),
   };

@@ -8,15 +8,7 @@ import { DiskError } from '../../base/env/disk.ts';
 import type { Random } from '../../base/env/env.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import { ConfigError } from './config.ts';
-
-/**
- * The state of a member:
- * - `blank`: has no data, and does not know whether it ever had any.
- * - `founder`: has no data, and has heard the same from a majority. It starts voting once a majority are founders.
- * - `rebuilding`: has lost some or all of its data. It follows the other members but does not vote yet.
- * - `member`: is a voting member.
- */
-export type MemberState = 'blank' | 'founder' | 'rebuilding' | 'member';
+import type { Incarnation, MemberState } from '../../../cluster/protocol/bodies/members.ts';
 
 export interface MemberRecord {
   readonly format: 1;
@@ -36,11 +28,6 @@ export interface MemberRecord {
    * Last reported locality of each other member, by node id. It is saved so that it is known while that member is down.
    */
   readonly localities?: Readonly<Record<string, string>> | undefined;
-}
-
-export interface Incarnation {
-  readonly number: number;
-  readonly name: string;
 }
 
 /**

@@ -25,9 +25,15 @@ import { KvError } from '../../base/kv/kv-errors.ts';
 import type { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
 import { isBootstrapVersion } from '../../../cluster/membership/membership-record.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
-import type { Incarnation, MemberRecord, MemberState } from './member-record.ts';
+import type {
+  Incarnation,
+  MemberState,
+  MemberAnnouncement,
+} from '../../../cluster/protocol/bodies/members.ts';
+import type { MemberRecord } from './member-record.ts';
 import { isLaterIncarnation, writeRecord } from './member-record.ts';
 import type { Rebuild } from './rebuild.ts';
+import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 
 export interface MembershipPorts {
   readonly env: Env;
@@ -52,23 +58,6 @@ export interface MembershipPorts {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** The `member.state` message, in which a node reports its member record to a peer. */
-interface Announcement {
-  readonly state: MemberState;
-  readonly founders: Readonly<Record<string, string>>;
-  readonly directory: string;
-  readonly life: Incarnation;
-  /** The latest incarnation in which the sender has seen the receiver as a voting member. */
-  readonly seen: Incarnation | undefined;
-  /** The sender's locality. Absent if none is configured or the sender runs an older version. */
-  readonly locality?: string | undefined;
-  /** Absent if the sender runs an older version that does not support membership changes. */
-  readonly knowsRosters?: boolean;
-  /** True if the sender wants the receiver's announcement in reply. */
-  readonly isAsking: boolean;
-}
-
-const METHOD = 'member.state';
 const TICK_MS = 100;
 /**
  * How long a majority of founding members waits for the rest before bootstrapping. The first election takes longer than
@@ -86,7 +75,7 @@ export class Membership {
   readonly #self: NodeId;
   readonly #locality: string | undefined;
   #record: MemberRecord;
-  readonly #announcements = new Map<NodeId, Announcement>();
+  readonly #announcements = new Map<NodeId, MemberAnnouncement>();
   /** Peers that have reported having no data at some time since this process started. */
   readonly #emptyPeers = new Set<NodeId>();
   /** Peers that belong to a separately bootstrapped instance of this cluster. */
@@ -118,8 +107,8 @@ export class Membership {
       own: () => (this.isVotingMember ? JSON.stringify(this.#record.founders) : ''),
       refusalOf: (peer, text) => this.#refusalOf(peer, text),
     };
-    ports.transport.register(METHOD, (body, { from }) =>
-      this.#onAnnouncement(from, body as Announcement),
+    ports.transport.register(MESSAGES.memberState, (body, { from }) =>
+      this.#onAnnouncement(from, body),
     );
   }
 
@@ -319,7 +308,7 @@ export class Membership {
     this.#save((record) => record).catch((error: unknown) => this.#ports.onFatal(error));
   }
 
-  #onAnnouncement(from: NodeId, heard: Announcement): void {
+  #onAnnouncement(from: NodeId, heard: MemberAnnouncement): void {
     this.#announcements.set(from, heard);
     const { state, life, seen, founders } = heard;
     if (state === 'blank' || state === 'founder') this.#emptyPeers.add(from);
@@ -403,7 +392,7 @@ export class Membership {
 
   #announce(peer: NodeId, isAsking: boolean): void {
     const { state, directory, founders, life, seen } = this.#record;
-    const announcement: Announcement = {
+    const announcement: MemberAnnouncement = {
       state,
       directory,
       founders,
@@ -413,10 +402,10 @@ export class Membership {
       seen: seen[peer],
       ...(this.#locality === undefined ? {} : { locality: this.#locality }),
     };
-    this.#ports.transport.cast(peer, METHOD, announcement);
+    this.#ports.transport.cast(peer, MESSAGES.memberState, announcement);
   }
 
-  #member(): Announcement | undefined {
+  #member(): MemberAnnouncement | undefined {
     return [...this.#announcements.values()].find(({ state }) => state === 'member');
   }
 

@@ -12,7 +12,7 @@ import { nodeId } from '../../base/ids.ts';
 import { formatKey } from '../../base/span.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
-import type { ReplicaReport } from '../../../cluster/placement/overview.ts';
+import type { ReplicaReport } from '../../../cluster/protocol/bodies/placement.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { PeerEcho } from '../../../cluster/transport/peer-echo.ts';

@@ -29,15 +29,12 @@ import { isQuorum } from '../../../cluster/clock/acceptors.ts';
 import { ClockCeiling } from '../../../cluster/clock/clock-ceiling.ts';
 import { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
 import { Hlc } from '../../../cluster/clock/hlc.ts';
-import type { RoundAnswer, RoundRequest } from '../../../cluster/clock/quorum-clock.ts';
+import type { RoundAnswer, RoundRequest } from '../../../cluster/protocol/bodies/clock-rounds.ts';
 import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
-import { ROUND_CODEC } from '../../../cluster/clock/round-codec.ts';
 import type { RangeDescriptor } from '../../../cluster/protocol/range-descriptor.ts';
 import { firstReplicas } from '../../../cluster/protocol/range-descriptor.ts';
-import { RANGE_CODEC } from '../../../cluster/protocol/range-codec.ts';
-import { waitsForLocks } from '../../../cluster/gateway/routing/range-sender.ts';
-import type { RangeRequest } from '../../../cluster/protocol/requests.ts';
+import { waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../../cluster/store/snapshot-transfer.ts';
 import { VersionAges } from '../../../cluster/replica/age-marks.ts';
@@ -87,6 +84,8 @@ import { statusOf } from './node-status.ts';
 import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
 import { Rebuild } from './rebuild.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
+import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 
 const MONITOR_MS = 500;
 const READY_RETRY_MS = 50;
@@ -169,6 +168,8 @@ export class QuorateNode {
       config.settings.maxClockAheadMs,
     );
     this.transport = new Transport(env, network, {
+      self: this.#self,
+      versionOf: () => RELEASE_VERSION,
       readHlc: () => this.hlc.read(),
       onStamp: (from, hlc, wallMs) => {
         // The HLC on an append's frame is at least as high as its entries, so it would also advance an acceptor's
@@ -379,8 +380,10 @@ export class QuorateNode {
   #makeClock(ceiling: ClockCeiling): QuorumClock {
     const { transport } = this;
     const peers = {
-      sendRound: (to: NodeId, request: RoundRequest) => transport.cast(to, 'clock.round', request),
-      sendAnswer: (to: NodeId, answer: RoundAnswer) => transport.cast(to, 'clock.answer', answer),
+      sendRound: (to: NodeId, request: RoundRequest) =>
+        transport.cast(to, MESSAGES.clockRound, request),
+      sendAnswer: (to: NodeId, answer: RoundAnswer) =>
+        transport.cast(to, MESSAGES.clockAnswer, answer),
       isPartitioned: () => this.#majority.isPartitioned,
       leadsEverything: () => this.store.leadsEverything(),
       isVotingMember: () => this.#membership.isVotingMember,
@@ -392,20 +395,12 @@ export class QuorateNode {
     );
     // Like Raft messages, clock messages are ignored until the peer has announced itself. The peer may know that this
     // node runs on an outdated directory.
-    transport.register(
-      'clock.round',
-      (body, { from }) => {
-        if (this.#membership.accepts(from)) clock.onRound(from, body as RoundRequest);
-      },
-      ROUND_CODEC,
-    );
-    transport.register(
-      'clock.answer',
-      (body, { from }) => {
-        if (this.#membership.accepts(from)) clock.onAnswer(from, body as RoundAnswer);
-      },
-      ROUND_CODEC,
-    );
+    transport.register(MESSAGES.clockRound, (body, { from }) => {
+      if (this.#membership.accepts(from)) clock.onRound(from, body);
+    });
+    transport.register(MESSAGES.clockAnswer, (body, { from }) => {
+      if (this.#membership.accepts(from)) clock.onAnswer(from, body);
+    });
     return clock;
   }
 
@@ -462,15 +457,10 @@ export class QuorateNode {
     transport.onRaft((from, range, bytes) => {
       if (this.#membership.accepts(from)) store.onRaftMessage(from, range, bytes);
     });
-    transport.register(
-      'range',
-      (body, context) => {
-        const request = body as RangeRequest;
-        const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
-        return store.handle(request, cancellation, context.from);
-      },
-      RANGE_CODEC,
-    );
+    transport.register(MESSAGES.range, (request, context) => {
+      const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
+      return store.handle(request, cancellation, context.from);
+    });
     transport.onPeerChange((peer, isUp) => {
       if (!isUp) store.onPeerDown(peer);
     });

@@ -21,8 +21,9 @@ import type { LogPosition } from '../../../cluster/protocol/requests.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
-import { TransportError } from '../../../cluster/transport/transport.ts';
 import type { RaftLogStore } from '../../../storage/raftlog/raft-log-store.ts';
+import type { MarkAnswer, MarkRequest } from '../../../cluster/protocol/bodies/members.ts';
+import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 
 export interface RebuildPorts {
   readonly self: NodeId;
@@ -31,21 +32,6 @@ export interface RebuildPorts {
   readonly store: () => Store;
   readonly log: RaftLogStore;
 }
-
-interface MarkRequest {
-  readonly rangeId: number;
-  /** The mark to check, or undefined to request a new one. */
-  readonly mark: LogPosition | undefined;
-}
-interface MarkAnswer {
-  /** Undefined if the responding node does not lead the range, or leads it in a different term than the mark's. */
-  readonly mark: LogPosition | undefined;
-  readonly isTaken: boolean;
-}
-
-const CALL_TIMEOUT_MS = 2000;
-const METHOD = 'member.mark';
-const ABSENCE_METHOD = 'member.absence';
 
 export class Rebuild {
   readonly #ports: RebuildPorts;
@@ -64,11 +50,11 @@ export class Rebuild {
 
   constructor(ports: RebuildPorts) {
     this.#ports = ports;
-    ports.transport.register(METHOD, (body, { from }) =>
-      this.#onMarkRequest(from, body as MarkRequest),
+    ports.transport.register(MESSAGES.memberMark, (body, { from }) =>
+      this.#onMarkRequest(from, body),
     );
-    ports.transport.register(ABSENCE_METHOD, (body, { from }) =>
-      this.#confirmAbsence(from, rangeId(body as number)),
+    ports.transport.register(MESSAGES.memberAbsence, (body, { from }) =>
+      this.#confirmAbsence(from, body),
     );
   }
 
@@ -115,10 +101,11 @@ export class Rebuild {
     const { self, store, locator } = this.#ports;
     for (let at = this.#firstGap(); at < KEY_MAX; at = this.#firstGap()) {
       const [found] = await locator().locate([at]);
-      if (found?.leader === undefined || replicaNodesOf(found.descriptor).includes(self)) return;
-      const descriptor = await this.#callLeader<RangeDescriptor>(
+      if (found?.leader === undefined || found.leader === self) return;
+      if (replicaNodesOf(found.descriptor).includes(self)) return;
+      const descriptor = await this.#ports.transport.ask(
         found.leader,
-        ABSENCE_METHOD,
+        MESSAGES.memberAbsence,
         found.descriptor.rangeId,
       );
       if (descriptor === undefined || descriptor.end <= at) return;
@@ -142,31 +129,20 @@ export class Rebuild {
    */
   async #persistedMark({ raft, rangeId: id }: RaftGroup): Promise<LogPosition | undefined> {
     const { leader, term } = raft;
-    if (leader === undefined) return undefined;
+    if (leader === undefined || leader === this.#ports.self) return undefined;
     const known = this.#marks.get(id);
     const mark = known?.term === term ? known : undefined;
     if (mark !== undefined && this.#taken.has(id)) return mark;
     this.#taken.delete(id);
-    const answer = await this.#callLeader<MarkAnswer>(leader, METHOD, { rangeId: id, mark });
+    const answer = await this.#ports.transport.ask(leader, MESSAGES.memberMark, {
+      rangeId: id,
+      mark,
+    });
     if (answer?.mark === undefined) this.#marks.delete(id);
     else this.#marks.set(id, answer.mark);
     if (answer?.isTaken !== true) return undefined;
     this.#taken.add(id);
     return answer.mark;
-  }
-
-  async #callLeader<T>(
-    leader: NodeId,
-    method: string,
-    request: MarkRequest | RangeId,
-  ): Promise<T | undefined> {
-    try {
-      const options = { timeoutMs: CALL_TIMEOUT_MS };
-      return (await this.#ports.transport.call(leader, method, request, options)) as T | undefined;
-    } catch (error) {
-      if (error instanceof TransportError) return undefined;
-      throw error;
-    }
   }
 
   #isDone(group: RaftGroup): boolean {

@@ -27,6 +27,7 @@ import type { ReadAdvisor } from './read-advisor.ts';
 import type { ScanPieces } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
+import type { KvPeers } from './peer-question.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -497,6 +498,7 @@ export interface NodeInfo {
 }
 
 export interface KvClient {
+  readonly peers: KvPeers;
   readonly nodeId: NodeId;
   /**
    * Begins a transaction. This costs nothing until the first read, lock or write. The quorum clock is gathered for the
@@ -570,17 +572,8 @@ export interface KvClient {
     signal: AbortSignal,
   ): Promise<boolean>;
 
-  /**
-   * Sends a request to all other nodes, or to node `only`, and returns the replies that arrive within a short timeout.
-   * Requests and replies are plain data.
-   */
-  askPeers(question: unknown, only?: NodeId): Promise<readonly unknown[]>;
-  /** Like `askPeers` for one node. Returns undefined if no reply arrives. The node handles the request at most once. */
-  askPeer(node: NodeId, question: unknown, timeoutMs?: number): Promise<unknown>;
   /** Returns the presumed leader of the key's range, if one is known. It is only a hint, and may be stale. */
   leaderOf(k: Key): NodeId | undefined;
-  /** Registers the handler for the requests of other nodes. It may return a promise. */
-  onQuestion(answerer: (question: unknown) => unknown): void;
 
   /** Creates a handle for the advisory lock `name`, without acquiring the lock. See `KvAdvisoryLock`. */
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock;

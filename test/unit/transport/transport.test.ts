@@ -9,6 +9,8 @@ import type { Handler } from '../../../cluster/transport/transport.ts';
 import { Transport, TransportError } from '../../../cluster/transport/transport.ts';
 import { SimSwitch } from '../../../src/app/sim/switch.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../src/app/sim/world.ts';
+import type { PeerCall } from '../../../cluster/transport/peer-message.ts';
+import { call as declareCall } from '../../../cluster/transport/peer-message.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -39,6 +41,8 @@ function makeEnd(world: SimWorld, lines: SimSwitch, id: NodeId): End {
   };
   const stamps: End['stamps'] = [];
   const transport = new Transport(process.env, network, {
+    self: id,
+    versionOf: () => 3,
     readHlc: () => end.hlc as Timestamp,
     onStamp: (from, hlc, wallMs) => void stamps.push({ from, hlc, wallMs }),
   });
@@ -66,8 +70,13 @@ async function failureOf(promise: Promise<unknown>): Promise<TransportError> {
   return error as TransportError;
 }
 
-const echo: Handler = (body) => body;
-const never: Handler = () => new Promise(() => undefined);
+/** Declares a message with any body. */
+function message(name: string, since = 1): PeerCall<unknown, unknown> {
+  return declareCall({ name, since, timeoutMs: 100, route: '', purpose: '' });
+}
+
+const echo: Handler<unknown, unknown> = (body) => body;
+const never: Handler<unknown, unknown> = () => new Promise(() => undefined);
 const soon = { timeoutMs: 100 };
 
 describe('bodies', () => {
@@ -85,8 +94,8 @@ describe('bodies', () => {
   ];
   it.each(cases)('%s round-trips', async (_, body) => {
     const { world, a, b } = await pair();
-    b.transport.register('echo', echo);
-    const answer = await world.settle(a.transport.call(B, 'echo', body, soon));
+    b.transport.register(message('echo'), echo);
+    const answer = await world.settle(a.transport.call(B, message('echo'), body, soon));
     expect(normal(answer)).toEqual(normal(body));
   });
 
@@ -99,6 +108,27 @@ describe('bodies', () => {
   }
 });
 
+describe('asking', () => {
+  it('reaches this node too, and yields undefined for a node that does not reply', async () => {
+    const { world, a, b } = await pair();
+    a.transport.register(message('who'), (_, { from }) => `a, asked by ${from}`);
+    b.transport.register(message('who'), never);
+    const replies = a.transport.askAll([A, B, nodeId(3)], message('who'), null);
+    expect(await world.settle(replies)).toEqual(['a, asked by 1', undefined, undefined]);
+  });
+
+  it('sends nothing that is newer than the release of the peer', async () => {
+    const { world, a, b } = await pair();
+    const seen: unknown[] = [];
+    b.transport.register(message('note'), (body) => void seen.push(body));
+    for (const since of [3, 4]) a.transport.cast(B, message('note', since), since);
+    const error = await failureOf(a.transport.call(B, message('note', 4), 'call'));
+    expect(error).toMatchObject({ code: 'unsupported', maybeDelivered: false });
+    await world.run(10);
+    expect(seen).toEqual([3]);
+  });
+});
+
 describe('frames', () => {
   it('carry all messages sent to a peer in one event-loop iteration, in order', async () => {
     const { world, a, b } = await pair();
@@ -106,11 +136,11 @@ describe('frames', () => {
     b.transport.onRaft((from, range, bytes) =>
       seen.push(`raft ${from} ${range} ${Buffer.from(bytes).toString()}`),
     );
-    b.transport.register('note', (body) => void seen.push(String(body)));
+    b.transport.register(message('note'), (body) => void seen.push(String(body)));
     const before = a.framesSent;
-    a.transport.cast(B, 'note', 'first');
+    a.transport.cast(B, message('note'), 'first');
     a.transport.sendRaft(B, rangeId(7), Buffer.from('second'));
-    a.transport.cast(B, 'note', 'third');
+    a.transport.cast(B, message('note'), 'third');
     await world.run(10);
     expect(seen).toEqual(['first', 'raft 1 7 second', 'third']);
     expect(a.framesSent - before).toBe(1);
@@ -125,8 +155,8 @@ describe('frames', () => {
   it("are stamped with the HLC at send time, at or above all their messages' timestamps", async () => {
     const { world, a, b } = await pair();
     let stampsAtHandling = 0;
-    b.transport.register('note', () => void (stampsAtHandling = b.stamps.length));
-    a.transport.cast(B, 'note', 1);
+    b.transport.register(message('note'), () => void (stampsAtHandling = b.stamps.length));
+    a.transport.cast(B, message('note'), 1);
     a.hlc = 2000;
     await world.run(10);
     expect(b.stamps.at(-1)).toMatchObject({ from: A, hlc: 2000 });
@@ -136,7 +166,7 @@ describe('frames', () => {
 
   it('that fail to decode are dropped without affecting other frames', async () => {
     const { world, a, b } = await pair();
-    b.transport.register('echo', echo);
+    b.transport.register(message('echo'), echo);
     const stamp = Buffer.alloc(16);
     const hostile = [
       Buffer.alloc(3),
@@ -148,21 +178,21 @@ describe('frames', () => {
       Buffer.concat([stamp, Buffer.of(5, 4), Buffer.from('echo'), Buffer.of(2, 0xc1, 0xc1)]),
     ];
     for (const frame of hostile) expect(() => b.handlers?.onFrame(A, frame)).not.toThrow();
-    expect(await world.settle(a.transport.call(B, 'echo', 5, soon))).toBe(5);
+    expect(await world.settle(a.transport.call(B, message('echo'), 5, soon))).toBe(5);
   });
 });
 
 describe('calls', () => {
   it('to an unconnected peer fail immediately as not delivered', async () => {
     const { a } = await pair();
-    const error = await failureOf(a.transport.call(nodeId(3), 'echo', 1, soon));
+    const error = await failureOf(a.transport.call(nodeId(3), message('echo'), 1, soon));
     expect(error).toMatchObject({ code: 'peer_down', maybeDelivered: false });
   });
 
   it('fail when the peer is lost, and may have been delivered', async () => {
     const { world, lines, a, b } = await pair();
-    b.transport.register('wait', never);
-    const call = failureOf(a.transport.call(B, 'wait', 1, { timeoutMs: 60_000 }));
+    b.transport.register(message('wait'), never);
+    const call = failureOf(a.transport.call(B, message('wait'), 1, { timeoutMs: 60_000 }));
     await world.run(5);
     lines.disconnect(B);
     expect(await world.settle(call, 100)).toMatchObject({
@@ -175,15 +205,16 @@ describe('calls', () => {
   it('fail when one direction is reset, while the other still carries frames until the reconnect', async () => {
     const { world, lines, a, b } = await pair();
     const heard: unknown[] = [];
-    for (const { transport } of [a, b]) transport.register('say', (body) => void heard.push(body));
-    b.transport.register('wait', never);
-    const call = failureOf(a.transport.call(B, 'wait', 1, { timeoutMs: 60_000 }));
+    for (const { transport } of [a, b])
+      transport.register(message('say'), (body) => void heard.push(body));
+    b.transport.register(message('wait'), never);
+    const call = failureOf(a.transport.call(B, message('wait'), 1, { timeoutMs: 60_000 }));
     await world.run(5);
     lines.connectMs = () => 50;
     lines.reset(A, B);
     expect(await world.settle(call, 10)).toMatchObject({ code: 'peer_down', maybeDelivered: true });
-    a.transport.cast(B, 'say', 'lost');
-    b.transport.cast(A, 'say', 'passed');
+    a.transport.cast(B, message('say'), 'lost');
+    b.transport.cast(A, message('say'), 'passed');
     await world.run(10);
     expect([a.transport.isUp(B), b.transport.isUp(A)]).toEqual([false, false]);
     await world.run(50);
@@ -194,11 +225,11 @@ describe('calls', () => {
   it('time out, and cancel the remote handler', async () => {
     const { world, a, b } = await pair();
     let isAborted = false;
-    b.transport.register('wait', (_, context) => {
+    b.transport.register(message('wait'), (_, context) => {
       context.cancellation().onCancel(() => (isAborted = true));
       return new Promise(() => undefined);
     });
-    const error = await world.settle(failureOf(a.transport.call(B, 'wait', 1, soon)));
+    const error = await world.settle(failureOf(a.transport.call(B, message('wait'), 1, soon)));
     expect(error).toMatchObject({ code: 'timeout', maybeDelivered: true });
     await world.run(10);
     expect(isAborted).toBe(true);
@@ -206,24 +237,28 @@ describe('calls', () => {
 
   it('fail when they are canceled', async () => {
     const { world, a, b } = await pair();
-    b.transport.register('wait', never);
+    b.transport.register(message('wait'), never);
     const cancellation = new Cancellation();
-    const call = failureOf(a.transport.call(B, 'wait', 1, { timeoutMs: 60_000, cancellation }));
+    const call = failureOf(
+      a.transport.call(B, message('wait'), 1, { timeoutMs: 60_000, cancellation }),
+    );
     await world.run(5);
     cancellation.cancel();
     expect(await world.settle(call)).toMatchObject({ code: 'aborted', maybeDelivered: true });
-    const late = failureOf(a.transport.call(B, 'wait', 1, { timeoutMs: 60_000, cancellation }));
+    const late = failureOf(
+      a.transport.call(B, message('wait'), 1, { timeoutMs: 60_000, cancellation }),
+    );
     expect(await late).toMatchObject({ code: 'aborted', maybeDelivered: false });
   });
 
   it('fail when the handler throws or rejects', async () => {
     const { world, a, b } = await pair();
-    b.transport.register('throw', () => {
+    b.transport.register(message('throw'), () => {
       throw new Error('no');
     });
-    b.transport.register('reject', () => Promise.reject(new Error('no')));
+    b.transport.register(message('reject'), () => Promise.reject(new Error('no')));
     for (const method of ['throw', 'reject', 'unknown']) {
-      const error = await world.settle(failureOf(a.transport.call(B, method, 1, soon)));
+      const error = await world.settle(failureOf(a.transport.call(B, message(method), 1, soon)));
       expect(error).toMatchObject({ code: 'remote', maybeDelivered: true });
     }
   });
@@ -231,12 +266,12 @@ describe('calls', () => {
   it('are matched with their responses in any arrival order', async () => {
     const { world, lines, a, b } = await pair(4);
     lines.faults = { lossRate: 0, duplicateRate: 0.5, delayMinMs: 0.1, delayMaxMs: 40 };
-    b.transport.register('echo', (body) =>
+    b.transport.register(message('echo'), (body) =>
       (body as number) % 2 === 0 ? body : Promise.resolve(body),
     );
     const calls: Promise<unknown>[] = [];
     for (let i = 0; i < 100; i++) {
-      calls.push(a.transport.call(B, 'echo', i, { timeoutMs: 10_000 }));
+      calls.push(a.transport.call(B, message('echo'), i, { timeoutMs: 10_000 }));
       await world.run(1);
     }
     expect(await world.settle(Promise.all(calls))).toEqual(
@@ -248,11 +283,11 @@ describe('calls', () => {
     const { world, lines, a, b } = await pair();
     const served: { answer: (body: unknown) => void; fail: (error: Error) => void }[] = [];
     b.transport.register(
-      'wait',
+      message('wait'),
       () => new Promise((answer, fail) => void served.push({ answer, fail })),
     );
     const callTwice = (end: End): Promise<unknown>[] =>
-      [1, 2].map(() => end.transport.call(B, 'wait', undefined, { timeoutMs: 60_000 }));
+      [1, 2].map(() => end.transport.call(B, message('wait'), undefined, { timeoutMs: 60_000 }));
 
     void callTwice(a);
     await world.run(5);
@@ -283,11 +318,11 @@ describe('calls', () => {
   it('time out when frames are lost, without affecting other calls', async () => {
     const { world, lines, a, b } = await pair(9);
     lines.faults = { lossRate: 0.5, duplicateRate: 0, delayMinMs: 1, delayMaxMs: 2 };
-    b.transport.register('echo', echo);
+    b.transport.register(message('echo'), echo);
     let answered = 0;
     let timedOut = 0;
     for (let i = 0; i < 40; i++) {
-      const result = a.transport.call(B, 'echo', i, soon).then(
+      const result = a.transport.call(B, message('echo'), i, soon).then(
         () => answered++,
         () => timedOut++,
       );

@@ -5,7 +5,10 @@
 import { describe, expect, it } from 'vitest';
 import { ClockCeiling } from '../../../../cluster/clock/clock-ceiling.ts';
 import { Hlc } from '../../../../cluster/clock/hlc.ts';
-import type { RoundAnswer, RoundRequest } from '../../../../cluster/clock/quorum-clock.ts';
+import type {
+  RoundAnswer,
+  RoundRequest,
+} from '../../../../cluster/protocol/bodies/clock-rounds.ts';
 import { MAJORITY_MAX_MS, QuorumClock } from '../../../../cluster/clock/quorum-clock.ts';
 import { Counters } from '../../../../src/base/counters.ts';
 import type { NodeId } from '../../../../src/base/ids.ts';

@@ -4,13 +4,13 @@
 import fc from 'fast-check';
 import { unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { RANGE_CODEC } from '../../../../cluster/protocol/range-codec.ts';
 import type { RangeReply, RangeRequest } from '../../../../cluster/protocol/requests.ts';
 import { NODE_ID_MAX } from '../../../../src/base/ids.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
 import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import type { BodyCodec } from '../../../../cluster/transport/body-codec.ts';
+import { MESSAGES } from '../../../../cluster/protocol/peer-messages.ts';
 
 const latin1 = (max = 12): fc.Arbitrary<string> =>
   fc.uint8Array({ maxLength: max }).map((bytes) => Buffer.from(bytes).toString('latin1'));
@@ -147,7 +147,7 @@ const replies = fc.oneof(
   fc.record({ kind: fc.constant('unavailable'), reason: fc.string() }),
 ) as fc.Arbitrary<unknown> as fc.Arbitrary<RangeReply>;
 
-function encode(codec: BodyCodec, body: unknown): Buffer {
+function encode(codec: BodyCodec<unknown>, body: unknown): Buffer {
   const out = new ByteWriter();
   codec.write(out, body);
   return out.copy();
@@ -155,7 +155,7 @@ function encode(codec: BodyCodec, body: unknown): Buffer {
 
 it('fields that are encoded by name keep their wire names', () => {
   const sent = (request: object): unknown =>
-    unpack(encode(RANGE_CODEC.request, request).subarray(1));
+    unpack(encode(MESSAGES.range.request, request).subarray(1));
   expect(sent({ kind: 'forget', attemptId: 'a' })).toEqual({ kind: 'forget', txnId: 'a' });
   expect(sent({ kind: 'checkGrant', txnId: 'b', grant: { epoch: 2 } })).toEqual({
     kind: 'checkGrant',
@@ -165,8 +165,8 @@ it('fields that are encoded by name keep their wire names', () => {
 });
 
 describe.each([
-  ['requests', RANGE_CODEC.request, requests],
-  ['answers', RANGE_CODEC.answer, replies],
+  ['requests', MESSAGES.range.request, requests],
+  ['answers', MESSAGES.range.reply, replies],
 ] as const)('%s', (_name, codec, bodies) => {
   it('round-trip through the codec', () => {
     fc.assert(

@@ -3,12 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { LearnedReads, SITES_MAX } from '../../../../sql/session/conflicts/learned-reads.ts';
 import { Fingerprints } from '../../../../sql/session/conflicts/fingerprints.ts';
 import { createCluster } from '../../../../src/testing/index.ts';
+import { NO_PEERS } from '../../../support/no-peers.ts';
 
 function learner(): { reads: LearnedReads; time: { ms: number } } {
   const time = { ms: 0 };
   const clock = { wallMs: () => time.ms, monotonicMs: () => time.ms };
   const scheduler = { after: () => ({ cancel: () => undefined }), defer: () => undefined };
-  const kv = { askPeers: () => Promise.resolve([]) };
+  const kv = { peers: NO_PEERS };
   return { reads: new LearnedReads(kv, { clock, scheduler }), time };
 }
 

@@ -1,0 +1,49 @@
+/** How routing, admission and statistics treat each kind of range request. A new kind must state all of its traits. */
+import type { RangeRequest, Unrouted } from './requests.ts';
+
+interface RequestTraits {
+  /**
+   * With `any`, the leader evaluates the request even if the range has split or merged since it was sent. Most such
+   * requests concern one commit attempt (TXN-11), or one transaction's locks.
+   */
+  readonly generation: 'current' | 'any';
+  /** Whether it wakes a quiescent range. It must if it may leave state, such as locks, that the leader maintains. */
+  readonly wakes: boolean;
+  /** Whether it can wait in the queue of a lock. */
+  readonly queues: boolean;
+  /**
+   * Selects the gateway's counter. A `commit` waits while the memtable is full. Leader placement ignores `other`
+   * requests, because clients seldom wait for them.
+   */
+  readonly role: 'read' | 'lock' | 'commit' | 'other';
+}
+
+export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits>> = {
+  get: { generation: 'current', wakes: false, queues: false, role: 'read' },
+  scan: { generation: 'current', wakes: false, queues: false, role: 'read' },
+  lock: { generation: 'current', wakes: true, queues: true, role: 'lock' },
+  revalidate: { generation: 'current', wakes: true, queues: false, role: 'read' },
+  prepare: { generation: 'any', wakes: true, queues: false, role: 'commit' },
+  run: { generation: 'current', wakes: true, queues: true, role: 'commit' },
+  stage: { generation: 'current', wakes: true, queues: false, role: 'other' },
+  resolve: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  vote: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  forget: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  release: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  unlock: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  checkGrant: { generation: 'current', wakes: true, queues: false, role: 'other' },
+  blockers: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  split: { generation: 'current', wakes: true, queues: false, role: 'other' },
+  transfer: { generation: 'current', wakes: true, queues: false, role: 'other' },
+  describe: { generation: 'any', wakes: false, queues: false, role: 'other' },
+};
+
+/**
+ * Returns whether the request can wait in the queue for a lock or a reservation. Only such requests are cancelled at
+ * the leader when the sender gives up.
+ */
+export function waitsForLocks(request: Unrouted): boolean {
+  const { kind } = request;
+  if (kind === 'get' || kind === 'scan') return request.reservation !== undefined;
+  return REQUEST_TRAITS[kind].queues;
+}

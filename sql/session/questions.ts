@@ -1,0 +1,85 @@
+/** Declares the questions that the SQL layers of the nodes ask each other. `peer-sessions.ts` answers them. */
+import type { PeerQuestion } from '../../src/base/kv/peer-question.ts';
+import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
+import type { ReadSite } from './conflicts/learned-reads.ts';
+import type { NodeView, SignalRequest, SignalResult } from './activity/peer-sessions.ts';
+import type {
+  NumbersAnswer,
+  NumbersQuestion,
+  UnusedQuestion,
+} from './sequences/sequence-questions.ts';
+import type { ReserveQuestion } from './sequences/sequence-reserves.ts';
+import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
+import type { NodeStatementStats, StatementStatsFilter } from './stats/statement-stats.ts';
+
+function question<Request extends object, Reply>(
+  declared: PeerQuestion<Request, Reply>,
+): PeerQuestion<Request, Reply> {
+  return declared;
+}
+
+export const QUESTIONS = {
+  sessions: question<object, NodeView>({
+    kind: 'sessions',
+    since: 2,
+    purpose: "List the node's sessions and lock queues.",
+  }),
+  signal: question<SignalRequest, SignalResult>({
+    kind: 'signal',
+    since: 2,
+    purpose: 'Cancel or terminate a session.',
+  }),
+  statements: question<object, NodeStatementStats>({
+    kind: 'statements',
+    since: 3,
+    purpose: 'Report statement statistics.',
+  }),
+  resetStatements: question<{ readonly place: StatementStatsFilter }, true>({
+    kind: 'reset statements',
+    since: 3,
+    purpose: 'Reset statement statistics.',
+  }),
+  conflicts: question<object, readonly ConflictStatsEntry[]>({
+    kind: 'conflicts',
+    since: 4,
+    purpose: 'Report conflict statistics.',
+  }),
+  resetConflicts: question<object, true>({
+    kind: 'reset conflicts',
+    since: 4,
+    purpose: 'Reset conflict statistics.',
+  }),
+  readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
+    kind: 'read sites',
+    since: 4,
+    purpose: 'Share which reads should take reservations.',
+  }),
+  firstRuns: question<FirstRunsQuestion, true>({
+    kind: 'first runs',
+    since: 4,
+    purpose: 'Announce that first executions of statements have begun or ended.',
+  }),
+  reserve: question<ReserveQuestion, Uint8Array | undefined>({
+    kind: 'reserve',
+    since: 3,
+    purpose: "Report how much of a sequence's reserve is used, and optionally close it.",
+  }),
+  releaseReserves: question<object, unknown>({
+    kind: 'release reserves',
+    since: 4,
+    purpose: 'Release all sequence reserves, because a node is shutting down.',
+  }),
+  numbers: question<NumbersQuestion, NumbersAnswer>({
+    kind: 'numbers',
+    since: 4,
+    // Longer than the leader may wait for the sequence's row lock, for the previous batch and for this one. Giving up
+    // earlier would leave a gap. A request to a dead or partitioned leader fails as soon as the transport notices.
+    timeoutMs: 25_000,
+    purpose: "Get sequence values from the leader of the sequence's range.",
+  }),
+  unusedNumbers: question<UnusedQuestion, boolean>({
+    kind: 'unused numbers',
+    since: 4,
+    purpose: 'Return unused sequence values.',
+  }),
+};

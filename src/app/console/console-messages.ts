@@ -1,0 +1,25 @@
+/** Declares the calls with which a node's console collects the state of all nodes. */
+import { call } from '../../../cluster/transport/peer-message.ts';
+import type { Reading } from './cluster-metrics.ts';
+import type { NodeReport, RangeSelection } from './cluster-snapshot.ts';
+import type { LedRange } from './prompt/activity.ts';
+
+const COMMON = { since: 3, timeoutMs: 1000, route: 'node to all' };
+
+export const CONSOLE_MESSAGES = {
+  report: call<RangeSelection, NodeReport>({
+    ...COMMON,
+    name: 'console.part',
+    purpose: "Report the node's state and selected ranges.",
+  }),
+  reading: call<null, Reading>({
+    ...COMMON,
+    name: 'console.reading',
+    purpose: "Report the node's metrics.",
+  }),
+  ranges: call<null, readonly LedRange[]>({
+    ...COMMON,
+    name: 'console.ranges',
+    purpose: 'List the busiest and largest ranges that the node leads.',
+  }),
+};

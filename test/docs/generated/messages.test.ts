@@ -1,0 +1,54 @@
+/** Generates docs/reference/peer-messages.md. */
+import { expect, it } from 'vitest';
+import { expectPage, prose, table } from './page.ts';
+import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
+import { QUESTIONS } from '../../../sql/session/questions.ts';
+import { CONSOLE_MESSAGES } from '../../../src/app/console/console-messages.ts';
+
+const CALLS_AND_CASTS = [...Object.values(MESSAGES), ...Object.values(CONSOLE_MESSAGES)];
+
+function duration(ms: number): string {
+  if (ms < 1000) return `${ms} ms`;
+  return ms < 60_000 ? `${ms / 1000} s` : `${ms / 60_000} min`;
+}
+
+it('no two messages have the same name', () => {
+  const kinds = Object.values(QUESTIONS).map(({ kind }) => kind);
+  for (const names of [CALLS_AND_CASTS.map(({ name }) => name), kinds]) {
+    expect([...new Set(names)]).toEqual(names);
+  }
+});
+
+it('docs/reference/peer-messages.md is up to date', async () => {
+  await expectPage('peer-messages.md', {
+    title: 'Messages between nodes',
+    source: 'the declarations in `peer-messages.ts`, `console-messages.ts` and `questions.ts`',
+    blocks: [
+      prose(`Nodes exchange these messages besides those of Raft (\`cluster/raft/messages.ts\`). A message with a
+        timeout is a call, which has a reply. The others are one-way, and may be lost. The column _since_ has the
+        first [version](../operate/back-up-and-upgrade.md#versions) that handles the message.
+        It is not sent to older nodes.`),
+      table(
+        ['message', 'direction', 'since', 'timeout', 'purpose'],
+        CALLS_AND_CASTS.map((message) => [
+          `\`${message.name}\``,
+          message.route,
+          String(message.since),
+          'timeoutMs' in message ? duration(message.timeoutMs) : '',
+          message.purpose,
+        ]),
+      ),
+      '## Questions of the SQL layer',
+      prose(`These calls travel inside \`${MESSAGES.sqlQuestion.name}\`.`),
+      table(
+        ['question', 'since', 'timeout', 'purpose'],
+        Object.values(QUESTIONS).map(({ kind, since, timeoutMs, purpose }) => [
+          `\`${kind}\``,
+          String(since),
+          duration(timeoutMs ?? MESSAGES.sqlQuestion.timeoutMs),
+          purpose,
+        ]),
+      ),
+    ],
+  });
+});
