@@ -22,6 +22,7 @@ import { isFixedOid } from '../types/enumeration.ts';
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
 import { changedIds } from './catalog-changes.ts';
+import type { CatalogPart } from './catalog-keys.ts';
 import {
   DatabaseKeys,
   FIRST_KEYS,
@@ -534,6 +535,10 @@ export class TxnCatalog {
   /** Returns true if this transaction has dropped the descriptor. */
   hasDropped(id: number): boolean {
     return isTemporaryId(id) ? this.temporary?.byId(id) === undefined : this.#dropped.includes(id);
+  }
+
+  rowsOfPart(part: CatalogPart): Steps<KvRow[]> {
+    return rowsIn(this.#txn, this.keys.span(part));
   }
 
   /** Returns the name entries of a schema. The scan conflicts with a concurrent creation of an object in it. */

@@ -22,6 +22,7 @@ import type { Descriptor } from '../catalog/descriptors.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
 import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
 import { isTemporary, isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import type { TxnCatalog } from '../catalog/txn-catalog.ts';
 import { rowsIn } from '../catalog/txn-catalog.ts';
 import type { SchemaEditor } from '../schema/schema-change.ts';
 import type { CatalogObject, ObjectKinds } from './object-kind.ts';
@@ -51,10 +52,10 @@ export function graphRowsOf(
   return rows;
 }
 
-export function* storedGraphRows(txn: KvTxn, keys: DatabaseKeys): Steps<Map<Key, string>> {
+export function* storedGraphRows(catalog: TxnCatalog): Steps<Map<Key, string>> {
   const rows = [
-    ...(yield* rowsIn(txn, keys.span('dependencies'))),
-    ...(yield* rowsIn(txn, keys.span('uses'))),
+    ...(yield* catalog.rowsOfPart('dependencies')),
+    ...(yield* catalog.rowsOfPart('uses')),
   ];
   return new Map(rows.map(({ key, value }) => [key, textOf(value)]));
 }
@@ -166,7 +167,7 @@ export function* rebuildGraphIfStale(editor: SchemaEditor): Steps<void> {
       yield* catalog.write(linked);
     for (const [key, text] of graphRowsOf(kinds, catalog.keys, linked)) rows.set(key, text);
   }
-  yield* writeGraphRows(txn, yield* storedGraphRows(txn, catalog.keys), rows);
+  yield* writeGraphRows(txn, yield* storedGraphRows(catalog), rows);
   yield* catalog.stampGraph();
   for (const object of objects) yield* kindOfDescriptor(kinds, object).upgrade(editor, object);
 }

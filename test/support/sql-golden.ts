@@ -63,6 +63,7 @@ export async function replay(source: string, host: ScriptHost): Promise<string> 
   const blocks = source.replace(/\n+$/, '').split(/\n{2,}/);
   const out: string[] = [];
   for (const block of blocks) out.push(await runner.block(block));
+  out.push(...(await runner.catalogProblems()));
   await runner.finish();
   return out.join('\n\n') + '\n';
 }
@@ -107,6 +108,14 @@ class Runner {
     const output: string[] = [];
     for (const command of commands) output.push(...(await this.#run(command)));
     return [...head, '---', ...output].join('\n');
+  }
+
+  /** Runs the catalog consistency check in a new session. Each problem is marked, so it never becomes expected output. */
+  async catalogProblems(): Promise<string[]> {
+    const output: string[] = [];
+    for (const command of parseCommands(['check:> SELECT * FROM quorate_check_catalog()']))
+      output.push(...(await this.#run(command)));
+    return output.filter((line) => line !== 'check: SELECT 0').map((line) => `!! ${line}`);
   }
 
   async finish(): Promise<void> {

@@ -199,6 +199,7 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),
   forSuperusers('pg_stat_reset_conflicts()'),
+  forSuperusers('quorate_check_catalog()'),
   ...['', '26', '26,26', '26,26,20'].map((types) =>
     forSuperusers(`pg_stat_statements_reset(${types})`),
   ),

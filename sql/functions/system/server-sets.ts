@@ -28,7 +28,8 @@ export const UNTRACKED_COLUMNS: readonly string[] =
 
 /**
  * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
- * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep` and `pg_stat_get_database_sizes`.
+ * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep`, `pg_stat_get_database_sizes` and
+ * `quorate_check_catalog`.
  */
 const SETS = `
 pg_available_extension_versions
@@ -80,6 +81,8 @@ pg_timezone_abbrevs
   abbrev:text utc_offset:interval is_dst:bool
 pg_timezone_names
   name:text abbrev:text utc_offset:interval is_dst:bool
+quorate_check_catalog
+  datname:name problem:text
 `;
 
 const COLUMNS: ReadonlyMap<string, readonly string[]> = new Map(

@@ -50,6 +50,7 @@ import { conflictStatsRows, resetConflictStats } from '../stats/conflict-stats-r
 import { PG_STAT_STATEMENTS } from '../../schema/stat-statements-extension.ts';
 import { INT8, OID } from '../../types/sql-type.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
+import { catalogProblemRows } from '../catalog-check.ts';
 
 type ServerRows = (
   ctx: SessionContext,
@@ -326,6 +327,10 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   },
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
+  quorate_check_catalog: (ctx) => {
+    requireExecutePrivilege(ctx, 'quorate_check_catalog', []);
+    return catalogProblemRows(ctx);
+  },
 };
 
 export function serverRows(

@@ -28,14 +28,18 @@ const ANSWER_MAX_MS = 3000;
  * Sends a GET request to a node. If no complete response arrives in time, resolves with `isOk` false and an explanatory
  * text.
  */
-export async function queryNode(address: HttpAddress, path: string): Promise<NodeAnswer> {
+export async function queryNode(
+  address: HttpAddress,
+  path: string,
+  timeoutMs = ANSWER_MAX_MS,
+): Promise<NodeAnswer> {
   const { host, httpPort: port, https, login } = address;
   const options = {
     host,
     port,
     path,
     agent: false,
-    signal: AbortSignal.timeout(ANSWER_MAX_MS),
+    signal: AbortSignal.timeout(timeoutMs),
     ...(login === undefined ? {} : { auth: `${login.user}:${login.password}` }),
   };
   // Import `node:https` only when it is needed, because it is also slow to load.

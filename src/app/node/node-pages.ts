@@ -3,12 +3,13 @@
  * the same machine, which is trusted as it is for SQL, or a login. Cross-site requests are rejected, so that another
  * website cannot exploit that trust through a local browser.
  */
-import type { RoutePorts } from '../console/routes.ts';
-import { answerConsole, isConsolePath } from '../console/routes.ts';
+import { SqlError } from '../../../sql/errors/sql-error.ts';
+import type { CatalogProblem } from '../../../sql/session/catalog-check.ts';
 import type { Logger } from '../../base/env/env.ts';
 import type { HttpAnswer, HttpRequest } from '../../base/env/http.ts';
+import type { RoutePorts } from '../console/routes.ts';
+import { answerConsole, isConsolePath } from '../console/routes.ts';
 import type { PasswordClient, PasswordVerdict } from '../pgwire/login/password-login.ts';
-import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { metricsOf } from './metrics.ts';
 import { callerOf, rejectUnknownHost, rejectCrossSite, text } from './page-callers.ts';
 import type { QuorateNode } from './quorate-node.ts';
@@ -16,6 +17,7 @@ import type { QuorateNode } from './quorate-node.ts';
 export interface PagePorts {
   readonly log: Logger;
   readonly node: Pick<QuorateNode, 'isReady' | 'waitsFor' | 'status' | 'measurePeers'>;
+  readonly checkCatalogs: () => Promise<readonly CatalogProblem[]>;
   readonly logIn: (client: PasswordClient) => Promise<PasswordVerdict>;
   /**
    * Checks whether a lower-case host name belongs to this machine. It is not called for IP addresses or `localhost`.
@@ -67,7 +69,7 @@ export class NodePages {
     return answerConsole(routes, request, callerOf(request, login));
   }
 
-  #page(path: string): HttpAnswer {
+  async #page(path: string): Promise<HttpAnswer> {
     const { node } = this.#ports;
     switch (path) {
       case '/health':
@@ -77,6 +79,12 @@ export class NodePages {
       case '/status':
         node.measurePeers();
         return { status: 200, type: 'application/json', body: JSON.stringify(node.status()) };
+      case '/catalog-check':
+        return {
+          status: 200,
+          type: 'application/json',
+          body: JSON.stringify(await this.#ports.checkCatalogs()),
+        };
       case '/metrics':
         node.measurePeers();
         return { status: 200, type: 'text/plain; version=0.0.4', body: metricsOf(node.status()) };

@@ -96,6 +96,7 @@ beforeAll(async () => {
   });
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
+    checkCatalogs: () => Promise.resolve([]),
     node: {} as PagePorts['node'],
     log: silentLogger,
     logIn: (client) => logInToMonitor(sql.login, client, (...of) => passwords.stretch(...of)),

@@ -81,6 +81,7 @@ async function ask({
 }: Ask): Promise<HttpResponse> {
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
+    checkCatalogs: () => Promise.resolve([]),
     node,
     log: silentLogger,
     logIn: (client) => logInToMonitor(sql.login, client, (...of) => passwords.stretch(...of)),

@@ -11,33 +11,51 @@ import path from 'node:path';
 import process from 'node:process';
 import type { NodeAddress } from '../../../../cluster/membership/membership-record.ts';
 import { engineSizesOn } from '../../../../cluster/space/disk-shares.ts';
+import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
+import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
+import { Planner } from '../../../../sql/plan/planner.ts';
+import { GarbageSweeper } from '../../../../sql/schema/garbage-sweeper.ts';
+import { checkCatalogs } from '../../../../sql/session/catalog-check.ts';
+import type { StretchPassword } from '../../../../sql/session/session-api.ts';
+import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
+import { EngineError } from '../../../../storage/engine/engine.ts';
+import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../../storage/engine/level-engine.ts';
+import { LevelFiles } from '../../../../storage/engine/level-files.ts';
+import { must } from '../../../base/assert.ts';
 import type { DescribedCounters } from '../../../base/counter-descriptions.ts';
 import { Counters } from '../../../base/counters.ts';
-import { QuorateError } from '../../../base/errors.ts';
-import { nodeId } from '../../../base/ids.ts';
-import type { NetworkStatus } from '../../admin/status.ts';
 import { DiskError } from '../../../base/env/disk.ts';
 import type { Logger } from '../../../base/env/env.ts';
 import { driveCacheFlush } from '../../../base/env/node/disk/directory-sync.ts';
+import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
+import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
 import { letHeapGrow } from '../../../base/env/node/heap/heap-growth.ts';
 import { nurseryPolicy } from '../../../base/env/node/heap/nursery.ts';
+import { V8HeapGauge } from '../../../base/env/node/heap/v8-heap-gauge.ts';
 import type { HttpServer } from '../../../base/env/node/net/http-server.ts';
 import { serveHttp } from '../../../base/env/node/net/http-server.ts';
 import { NodeCertificates } from '../../../base/env/node/net/node-certificates.ts';
+import { RefusalLog } from '../../../base/env/node/net/refusal-log.ts';
+import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
 import { nodeClock } from '../../../base/env/node/node-clock.ts';
-import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 import { nodeRandom } from '../../../base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
+import { TcpNetwork } from '../../../base/env/node/peers/tcp-network.ts';
 import { pinoLogger } from '../../../base/env/node/pino-logger.ts';
 import { diskSpaceOf, heapLimitBytes, watchProcess } from '../../../base/env/node/process-usage.ts';
-import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
-import { RefusalLog } from '../../../base/env/node/net/refusal-log.ts';
-import { TcpNetwork } from '../../../base/env/node/peers/tcp-network.ts';
 import { PasswordStretcher } from '../../../base/env/node/stretch-password.ts';
-import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import { installHeapGauge } from '../../../base/heap-gauge.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { NetworkStatus } from '../../admin/status.ts';
+import type { CallHandler } from '../../console/calls.ts';
+import type { FaultyPorts } from '../../console/demo/faulty-ports.ts';
+import { NodeConsole } from '../../console/node-console.ts';
+import { whyNoPrompt } from '../../console/prompt/prompt-access.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { ConfigError } from '../../node/config.ts';
 import { listenAddressesOf } from '../../node/listen-addresses.ts';
+import { membersOf } from '../../node/members.ts';
 import {
   formatSize,
   heapBytesOf,
@@ -45,42 +63,25 @@ import {
   heapLimitsOf,
   callWorkersOf,
 } from '../../node/memory-shares.ts';
-import { membersOf } from '../../node/members.ts';
 import { networkWarnings } from '../../node/network-trust.ts';
 import { NodePages } from '../../node/node-pages.ts';
 import type { Admission, NodePorts } from '../../node/node-ports.ts';
 import { QuorateNode } from '../../node/quorate-node.ts';
 import type { AccessRules } from '../../pgwire/login/access-rules.ts';
-import { RESERVED_CONNECTIONS } from '../../pgwire/server.ts';
 import { verifyPassword, logInToMonitor } from '../../pgwire/login/password-login.ts';
-import { GarbageSweeper } from '../../../../sql/schema/garbage-sweeper.ts';
-import { Planner } from '../../../../sql/plan/planner.ts';
-import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
-import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
-import type { StretchPassword } from '../../../../sql/session/session-api.ts';
-import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
-import { readRules, writtenRules } from './client-rules.ts';
-import { finishRecovery } from '../recovery/after-recovery.ts';
-import { SavedMembership } from './saved-membership.ts';
-import { NodeJoinHandler } from '../join/join-handler.ts';
+import { RESERVED_CONNECTIONS } from '../../pgwire/server.ts';
+import { DemoNode } from '../demo/demo-node.ts';
 import { takeRequest, waitForRequest } from '../directory/operator-requests.ts';
-import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
+import { NodeJoinHandler } from '../join/join-handler.ts';
+import { finishRecovery } from '../recovery/after-recovery.ts';
 import { damageIn, rebuildAdvice } from '../recovery/rebuild.ts';
 import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
-import { EngineError } from '../../../../storage/engine/engine.ts';
-import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../../storage/engine/level-engine.ts';
-import { LevelFiles } from '../../../../storage/engine/level-files.ts';
-import { must } from '../../../base/assert.ts';
-import type { CallHandler } from '../../console/calls.ts';
-import type { FaultyPorts } from '../../console/demo/faulty-ports.ts';
-import { NodeConsole } from '../../console/node-console.ts';
-import { whyNoPrompt } from '../../console/prompt/prompt-access.ts';
-import { consoleFile } from './console-files.ts';
-import { DemoNode } from '../demo/demo-node.ts';
-import { makeReplay } from './replay-process.ts';
-import { installHeapGauge } from '../../../base/heap-gauge.ts';
-import { V8HeapGauge } from '../../../base/env/node/heap/v8-heap-gauge.ts';
 import { CallPool } from '../workers/call-pool.ts';
+import { readRules, writtenRules } from './client-rules.ts';
+import { consoleFile } from './console-files.ts';
+import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
+import { makeReplay } from './replay-process.ts';
+import { SavedMembership } from './saved-membership.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
 const DRAIN_MAX_MS = 7000;
@@ -407,6 +408,8 @@ interface PageParts {
   readonly stretch: StretchPassword;
 }
 
+const CATALOG_CHECK_MS = 60_000;
+
 function startHttpServer(
   node: QuorateNode,
   config: NodeConfig,
@@ -420,6 +423,7 @@ function startHttpServer(
   const pages = new NodePages({
     log,
     node,
+    checkCatalogs: () => checkCatalogs(node.kv, AbortSignal.timeout(CATALOG_CHECK_MS)),
     logIn: (client) => logInToMonitor(node.login, client, stretch),
     isOwnName: (name) => names.includes(name) || certificates?.own.checkHost(name) !== undefined,
     console: { file: consoleFile, answer },
