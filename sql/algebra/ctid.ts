@@ -9,7 +9,8 @@ import { mapArray } from '../types/arrays/array.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import { TID } from '../types/modules/positions.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { TEXT, arrayOf } from '../types/sql-type.ts';
+import { TEXT } from '../types/sql-type.ts';
+import { arrayOf } from '../types/type-registry.ts';
 import type { Scalar } from './scalar.ts';
 
 /** Tells from a statement's text whether it may use `ctid`. */

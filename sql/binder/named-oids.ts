@@ -13,7 +13,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { BindContext } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { Change } from '../algebra/change.ts';
-import { catalogNameOf } from '../types/sql-type.ts';
+import { catalogNameOf } from '../types/type-registry.ts';
 import { unmixed } from '../types/records/mixed-records.ts';
 
 interface Result {

@@ -5,7 +5,8 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { TEXT, UNKNOWN, formatType, withModifier } from '../types/sql-type.ts';
+import { TEXT, UNKNOWN, withModifier } from '../types/sql-type.ts';
+import { formatType } from '../types/type-registry.ts';
 
 export class ParameterTypes {
   readonly #types: (SqlType | undefined)[];

@@ -6,7 +6,7 @@ import { checkLocale } from '../types/text/collation.ts';
 import ICU_LOCALES from './data/icu-locales.json' with { type: 'json' };
 import type { FindCollation } from './catalog-names.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 
 /** The OIDs of the collations that sort by code point. `default` comes first. */
 const BY_CODE_POINT = new Map([

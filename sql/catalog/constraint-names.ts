@@ -1,5 +1,5 @@
 /** Generates default names for constraints and indexes by PostgreSQL's rules: `t_a_key`, `t_pkey`, `t_a_b_idx1`. */
-import { NAME_BYTES, truncateName } from '../types/text-format.ts';
+import { NAME_BYTES, truncateName } from '../types/modules/strings.ts';
 
 export interface NameParts {
   readonly table: string;

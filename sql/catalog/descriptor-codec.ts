@@ -6,9 +6,9 @@
 import { internalError } from '../errors/sql-error.ts';
 import { compileRowDecoder, compileRowEncoder } from '../rowcodec/row-value.ts';
 import type { Datum } from '../types/datum.ts';
-import { hasTypeDefinition } from '../types/enumeration.ts';
+import { hasTypeDefinition } from '../types/sql-type.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { typeOfOid } from '../types/sql-type.ts';
+import { typeOfOid } from '../types/type-registry.ts';
 import type {
   ColumnDescriptor,
   Descriptor,

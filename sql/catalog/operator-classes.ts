@@ -7,7 +7,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { KeyKind } from '../functions/inverted/key-kinds.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { HSTORE_OID } from '../types/enumeration.ts';
 
 export const METHOD_OIDS = {

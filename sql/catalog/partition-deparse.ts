@@ -4,7 +4,7 @@ import { parseExpression } from '../parser/parse.ts';
 import { quoteIdentifier, quoteLiteral } from '../parser/print/print.ts';
 import type { FormatContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { formatType } from '../types/sql-type.ts';
+import { formatType } from '../types/type-registry.ts';
 import { encodeText } from '../types/text-format.ts';
 import type { IndexColumn, TableDescriptor } from './descriptors.ts';
 import type { Bound, PartitionKey, PartitionPlacement, RangeEnd } from './inheritance.ts';

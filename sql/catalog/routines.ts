@@ -12,7 +12,7 @@ import type {
   TriggerTiming,
 } from '../parser/ast/ast-routine.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { catalogNameOf, displayName } from '../types/sql-type.ts';
+import { catalogNameOf, displayName } from '../types/type-registry.ts';
 import type { ConstraintTiming, PolicyCondition, ViewUse } from './descriptors.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import type { Derivation, BoundUserAggregate } from './derived-routines.ts';

@@ -5,7 +5,7 @@
 import { enumOidOf } from '../types/enumeration.ts';
 import { namedRowType } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { arrayOf, typeOfOid } from '../types/sql-type.ts';
+import { arrayOf, typeOfOid } from '../types/type-registry.ts';
 import { FIRST_OBJECT_ID } from './catalog-keys.ts';
 import type { CatalogNames } from './catalog-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from './descriptors.ts';

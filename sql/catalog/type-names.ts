@@ -5,18 +5,8 @@ import type { Expr, TypeName } from '../parser/ast/ast.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';
 import type { FindType } from './catalog-names.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import {
-  INT2,
-  INT4,
-  INT8,
-  arrayOf,
-  formatType,
-  intervalOf,
-  opaqueTypeByName,
-  typeByName,
-  typeOid,
-  withModifier,
-} from '../types/sql-type.ts';
+import { INT2, INT4, INT8, intervalOf, typeOid, withModifier } from '../types/sql-type.ts';
+import { arrayOf, formatType, opaqueTypeByName, typeByName } from '../types/type-registry.ts';
 import { domainType, userTypeName, userTypesIn, namedPart } from '../types/user-types.ts';
 
 const SERIALS: ReadonlyMap<string, SqlType> = new Map<string, SqlType>([

@@ -7,7 +7,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Row } from '../types/datum.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import type { BoundOverRow } from './row-expressions.ts';
 import { bindOverRow, storedValue } from './row-expressions.ts';
 

@@ -6,7 +6,8 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
 import type { Datum } from '../types/datum.ts';
-import { isStringCategory, isUnknown } from '../types/sql-type.ts';
+import { isStringCategory } from '../types/type-registry.ts';
+import { isUnknown } from '../types/sql-type.ts';
 import type { Compiled } from './frame.ts';
 import { hasOwnMemo } from './frame.ts';
 import { costlyCallOf } from './costly-calls.ts';

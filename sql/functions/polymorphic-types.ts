@@ -11,20 +11,19 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { commonType } from '../types/casts/casts.ts';
-import { hasTypeDefinition, isFixedOid } from '../types/enumeration.ts';
-import type { SqlType } from '../types/sql-type.ts';
 import {
+  hasTypeDefinition,
   RECORD,
-  arrayOf,
-  displayName,
   elementOf,
   isArrayType,
   isUnknown,
-  multirangeTypeOf,
   subtypeOf,
   withModifier,
   withoutDomain,
 } from '../types/sql-type.ts';
+import { arrayOf, displayName, multirangeTypeOf } from '../types/type-registry.ts';
+import { isFixedOid } from '../types/enumeration.ts';
+import type { SqlType } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
 import { isAnonymous } from '../types/records/mixed-records.ts';
 

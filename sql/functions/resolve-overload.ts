@@ -8,9 +8,9 @@
  *   other arguments.
  */
 import { canCoerce } from '../types/casts/casts.ts';
-import { categoryOf, isPreferredType } from '../types/sql-type.ts';
+import { categoryOf, isPreferredType } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { TypeCategory } from '../types/type-facts.ts';
+import type { TypeCategory } from '../types/modules/type-module.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
 import { resolveArgTypes } from './polymorphic-types.ts';
 

@@ -12,7 +12,7 @@
  * - `LIKE` with `ESCAPE` uses `like_escape`.
  */
 import { SqlError, undefinedFunction } from '../errors/sql-error.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { canCoerce, findCast } from '../types/casts/casts.ts';
 import { ARRAY_FUNCTIONS } from './arrays/array-functions.ts';

@@ -5,10 +5,10 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import type { Domain, DomainCheck } from '../types/user-types.ts';
+import type { Domain, DomainCheck, SqlType } from '../types/sql-type.ts';
 import { hasDomains } from '../types/user-types.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { displayName, withoutDomain } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
+import { withoutDomain } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { RoutineDescriptor } from '../catalog/routines.ts';
 

@@ -1,6 +1,7 @@
 /** Support for calling a variadic function with an array in place of its last arguments, as in `concat(VARIADIC a)`. */
 import type { ArrayValue } from '../types/datum.ts';
-import { TEXT, arrayOf, elementOf } from '../types/sql-type.ts';
+import { TEXT, elementOf } from '../types/sql-type.ts';
+import { arrayOf } from '../types/type-registry.ts';
 import type { FunctionEntry } from './function-entry.ts';
 
 /**

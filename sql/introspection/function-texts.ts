@@ -1,6 +1,6 @@
 /** Describes built-in functions as PostgreSQL does, both as `pg_proc` rows and as CREATE FUNCTION statements. */
 import { quoteIdentifier } from '../parser/print/print.ts';
-import { catalogNameOf, typeOfOid } from '../types/sql-type.ts';
+import { catalogNameOf, typeOfOid } from '../types/type-registry.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { NamedFunction } from '../catalog/system/function-rows.ts';
 import { allFunctions } from '../catalog/system/function-rows.ts';

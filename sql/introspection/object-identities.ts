@@ -19,11 +19,9 @@ import {
   REGOPERATOR,
   REGPROCEDURE,
   REGTYPE,
-  catalogNameOf,
-  displayName,
-  typeOfOid,
   typeOid,
 } from '../types/sql-type.ts';
+import { catalogNameOf, displayName, typeOfOid } from '../types/type-registry.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import { policiesOf } from './policy-rows.ts';
 import type { Relation, SchemaSnapshot } from './schema-snapshot.ts';

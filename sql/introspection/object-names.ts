@@ -28,18 +28,20 @@ import {
   REGPROCEDURE,
   REGROLE,
   REGTYPE,
-  displayName,
-  typeOfOid,
   typeOid,
 } from '../types/sql-type.ts';
-import type { RelationDescriptor } from '../catalog/descriptors.ts';
+import { displayName, typeOfOid } from '../types/type-registry.ts';
+import type {
+  RelationDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
 import { plainName, relationOfText, simpleNameOfText } from '../parser/names/relation-names.ts';
 import { NO_TYPES, resolveAnyType, writtenType } from '../catalog/type-names.ts';
 import type { FindType } from '../catalog/catalog-names.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import { privilegesOfRole, roleNamed, roleWithOid } from '../catalog/roles/role-privileges.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { userTypeName, namedPart } from '../types/user-types.ts';
 import { deparseDomainCheck } from './deparse-expressions.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';

@@ -32,9 +32,8 @@ import {
 import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/txn-catalog.ts';
 import { withBuiltInSchemas } from '../catalog/txn-catalog.ts';
 import { enumOidOf } from '../types/enumeration.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { SqlType, DomainCheck } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
-import type { DomainCheck } from '../types/user-types.ts';
 import type { ObjectComment } from './comments.ts';
 import { commentsIn, listedComments } from './comments.ts';
 import type { DescriptorChange } from './descriptor-index.ts';

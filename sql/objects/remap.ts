@@ -6,8 +6,7 @@ import type { RoutineDescriptor } from '../catalog/routines.ts';
 import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
 import { mapDictionaries } from '../catalog/search-objects.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import type { DomainDefinition } from '../types/user-types.ts';
+import type { SqlType, DomainDefinition } from '../types/sql-type.ts';
 import { mapFields } from '../types/user-types.ts';
 
 export function remapType(type: SqlType, ids: IdMap): SqlType {

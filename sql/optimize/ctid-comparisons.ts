@@ -13,7 +13,8 @@ import type { BinaryOperator } from '../functions/function-types.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
 import { listArray } from '../types/arrays/array.ts';
 import { TID } from '../types/modules/positions.ts';
-import { TEXT, arrayOf } from '../types/sql-type.ts';
+import { TEXT } from '../types/sql-type.ts';
+import { arrayOf } from '../types/type-registry.ts';
 
 const EQUALITIES: ReadonlySet<string> = new Set(['=', '<>']);
 

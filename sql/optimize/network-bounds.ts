@@ -9,7 +9,7 @@ import type { Datum } from '../types/datum.ts';
 import { INET, packIp, unpackIp } from '../types/modules/inet.ts';
 import { hostMask, networkOf } from '../types/modules/ip-address.ts';
 import type { IpAddress } from '../types/modules/ip-address.ts';
-import { arrayOf } from '../types/sql-type.ts';
+import { arrayOf } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
 

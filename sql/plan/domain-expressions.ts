@@ -7,9 +7,9 @@ import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
-import type { Domain, DomainCheck, TypeMap } from '../types/user-types.ts';
+import type { Domain, DomainCheck, SqlType } from '../types/sql-type.ts';
+import type { TypeMap } from '../types/user-types.ts';
 import { typeReplacer } from '../types/user-types.ts';
-import type { SqlType } from '../types/sql-type.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';
 

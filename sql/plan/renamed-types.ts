@@ -8,8 +8,8 @@ import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { must } from '../../src/base/assert.ts';
-import { keepsLabels } from '../types/enumeration.ts';
 import {
+  keepsLabels,
   embedsType,
   isSameLayout,
   userTypeName,

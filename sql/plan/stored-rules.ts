@@ -12,7 +12,7 @@ import { resolvedBodyOf } from '../catalog/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { TableRef, WithClause } from '../parser/ast/ast.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';
-import { typeByName } from '../types/sql-type.ts';
+import { typeByName } from '../types/type-registry.ts';
 
 /** Syntax node kinds that refer to a table: data-modifying statements, and `%TYPE` or `%ROWTYPE` variable types. */
 const NEED_TABLES: ReadonlySet<unknown> = new Set([

@@ -12,8 +12,9 @@ import type { Command, CursorCall, RowSource } from '../parser/plpgsql/ast-plpgs
 import type { Variable } from '../parser/plpgsql/names.ts';
 import { listArray } from '../types/arrays/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import { REFCURSOR_TYPE } from '../types/modules/refcursor.ts';
-import { INT4, arrayOf } from '../types/sql-type.ts';
+import { REFCURSOR } from '../types/modules/refcursor.ts';
+import { INT4 } from '../types/sql-type.ts';
+import { arrayOf } from '../types/type-registry.ts';
 import type { Activation } from './activation.ts';
 import { declaredType } from './compile-blocks.ts';
 import { compileSource, noRows } from './compile-sql.ts';
@@ -173,7 +174,7 @@ function run(activation: Activation, statement: Statement): Steps<Outcome> {
 }
 
 function valueOf({ types, values }: Activation, { slot, name }: Variable): string | null {
-  if (types[slot]?.oid === REFCURSOR_TYPE.oid) return values[slot] as string | null;
+  if (types[slot]?.oid === REFCURSOR.oid) return values[slot] as string | null;
   throw datatypeMismatch(`variable "${name}" must be of type cursor or refcursor`);
 }
 

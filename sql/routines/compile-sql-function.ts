@@ -12,7 +12,7 @@ import type { EvalContext } from '../functions/eval-context.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import type { Activation } from './activation.ts';
 import type { Program } from './code.ts';
 import { Code } from './code.ts';

@@ -15,7 +15,7 @@
  *   jsonb     see key-json.ts
  *   rows      see key-rows.ts
  *   ranges    like the composite values that represent them
- *   modules   extension types: like their underlying type, or their sort key as bytea
+ *   others    like their representation, or their sort key as bytea (types/modules/type-module.ts)
  *   arrays    0x80, the elements encoded like columns (NULLs last), 0x01, 0x80 + the number of dimensions,
  *             then as integers the lengths (only with several dimensions) and the lower bounds
  *
@@ -26,10 +26,13 @@
 import { ByteDecodeError } from '../../src/base/bytes.ts';
 import { formatUuid, lowerCase, padCharacters } from '../types/text/characters.ts';
 import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
-import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
+import type { ArrayValue, Datum, Value } from '../types/datum.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
+import { dateToInteger, integerToDate } from '../types/modules/datetimes.ts';
+import type { Representation, RepresentedAs } from '../types/modules/type-module.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
-import { representationOf, characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
+import { rangeLayoutOf } from '../types/type-registry.ts';
+import { characterLimit, elementOf, fieldsOf, isScalarType } from '../types/sql-type.ts';
 import { numericScale, rescale } from '../types/numeric/decimal.ts';
 import { JsonbNode } from '../types/json/jsonb-node.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -59,9 +62,6 @@ const NULL_FIRST = '\x02';
 const NULL_LAST = '\xf8';
 const NULL_FIRST_CODE = 0x02;
 const NULL_LAST_CODE = 0xf8;
-/** The integers that represent infinite dates, as in PostgreSQL's binary format. */
-const DATE_INFINITY = 2147483647;
-const DATE_MINUS_INFINITY = -2147483648;
 const MICROS_PER_DAY = 86400000000n;
 
 /** Encodes the key columns of `row`, which are at the `ordinals` given to `compileKeyEncoder`. */
@@ -140,27 +140,8 @@ export function compileKeyDecoder(
  * `character`.
  */
 export function keyKeepsValue(type: SqlType): boolean {
-  switch (type.name) {
-    case 'numeric':
-      return type.modifier >= 4 && numericScale(type.modifier) >= 0;
-    case 'bpchar':
-      return type.modifier >= 4;
-    case 'float4':
-    case 'float8':
-    case 'interval':
-    case 'jsonb':
-    case 'citext':
-    case 'record':
-    case 'range':
-    case 'multirange':
-      return false;
-    case 'module':
-      return moduleOf(type).order === 'kept';
-    case 'array':
-      return keyKeepsValue(elementOf(type));
-    default:
-      return true;
-  }
+  if (type.element !== undefined) return keyKeepsValue(elementOf(type));
+  return isScalarType(type) && scalarCodec(type).keepsValue(type);
 }
 
 function nullPieceOf(column: KeyColumn): string {
@@ -169,147 +150,107 @@ function nullPieceOf(column: KeyColumn): string {
   return column.isDescending ? complementText(piece) : piece;
 }
 
+/** The key encoding of the non-null datums of one representation. */
+interface PieceCodec<T = Datum> {
+  encode(this: void, datum: T): string;
+  readonly readerFor: (type: SqlType) => PieceReader;
+  readonly keepsValue: (type: SqlType) => boolean;
+}
+
+function exact<T>(encode: (datum: T) => string, read: PieceReader): PieceCodec<T> {
+  return { encode, readerFor: () => read, keepsValue: () => true };
+}
+
+/** Returns a codec that gives the same piece to values that are equal but not identical. */
+function lossy<T>(encode: (datum: T) => string, read: PieceReader): PieceCodec<T> {
+  return { encode, readerFor: () => read, keepsValue: () => false };
+}
+
+const INTEGER = exact(encodeKeyInteger, (key, cursor, header, mask) =>
+  Number(decodeKeyInteger(key, cursor, header, mask)),
+);
+const FLOAT = lossy(encodeKeyFloat, (key, cursor, _header, mask) =>
+  decodeKeyFloat(key, cursor, mask),
+);
+const STRING = exact(encodeKeyText, decodeKeyText);
+
+const CODECS: { readonly [Name in Representation]: PieceCodec<RepresentedAs[Name]> } = {
+  bool: exact(
+    (value) => (value ? '\x81' : '\x80'),
+    (_key, _cursor, header) => header === 0x81,
+  ),
+  int4: INTEGER,
+  reg: INTEGER,
+  date: exact(
+    (days) => encodeKeyInteger(dateToInteger(days)),
+    (key, cursor, header, mask) =>
+      integerToDate(Number(decodeKeyInteger(key, cursor, header, mask))),
+  ),
+  int8: exact(encodeKeyBigint, (key, cursor, header, mask) =>
+    BigInt(decodeKeyInteger(key, cursor, header, mask)),
+  ),
+  float4: FLOAT,
+  float8: FLOAT,
+  numeric: {
+    encode: encodeKeyDecimal,
+    readerFor: numericReader,
+    keepsValue: ({ modifier }) => modifier >= 4 && numericScale(modifier) >= 0,
+  },
+  text: STRING,
+  bpchar: {
+    encode: (text) => encodeKeyText(trimBlanks(text)),
+    readerFor: paddingReader,
+    keepsValue: ({ modifier }) => modifier >= 4,
+  },
+  citext: lossy((text) => encodeKeyText(lowerCase(text)), decodeKeyText),
+  enum: STRING,
+  void: exact(
+    () => '\x80',
+    () => '',
+  ),
+  uuid: exact(
+    (uuid) => '\x80' + Buffer.from(uuid.replaceAll('-', ''), 'hex').latin1Slice(),
+    decodeUuidPiece,
+  ),
+  bytea: exact(encodeKeyBytes, decodeKeyBytes),
+  jsonb: lossy((datum) => encodeKeyJson(JsonbNode.of(datum)), decodeKeyJson),
+  interval: lossy((interval) => encodeKeyBigint(intervalSpan(interval)), decodeIntervalPiece),
+};
+
+function scalarCodec(type: SqlType): PieceCodec {
+  const { order, representation } = moduleOf(type);
+  if (order === 'kept') return CODECS[representation];
+  return lossy((datum: Value) => {
+    if (order === 'none') throw incomparable('a comparison function', type);
+    return encodeKeyBytes(order.sortKey(datum));
+  }, decodeKeyBytes);
+}
+
 function valueEncoderFor(type: SqlType): PieceEncoder {
-  switch (type.name) {
-    case 'int2':
-    case 'int4':
-    case 'oid':
-    case 'reg':
-    case 'char':
-      return encodeKeyInteger as PieceEncoder;
-    case 'int8':
-    case 'time':
-    case 'timetz':
-    case 'timestamp':
-    case 'timestamptz':
-      return encodeKeyBigint as PieceEncoder;
-    case 'bool':
-      return (datum) => (datum === true ? '\x81' : '\x80');
-    case 'text':
-    case 'varchar':
-    case 'enum':
-    case 'name':
-    case 'opaque':
-    case 'unknown':
-      return encodeKeyText as PieceEncoder;
-    case 'bpchar':
-      return (datum) => encodeKeyText(trimBlanks(datum as string));
-    case 'citext':
-      return (datum) => encodeKeyText(lowerCase(datum as string));
-    case 'float4':
-    case 'float8':
-      return encodeKeyFloat as PieceEncoder;
-    case 'numeric':
-      return encodeKeyDecimal as PieceEncoder;
-    case 'jsonb':
-      return (datum) => encodeKeyJson(JsonbNode.of(datum));
-    case 'json':
-    case 'jsonpath':
-      return () => {
-        throw incomparable('a comparison function', type);
-      };
-    case 'record': {
-      const fields = fieldsOf(type).map((field) => pieceEncoderFor(partColumn(field.type)));
-      return (datum) => encodeKeyRow(fields, datum);
-    }
-    case 'bytea':
-      return (datum) => encodeKeyBytes(datum as Uint8Array);
-    case 'uuid':
-      return (datum) =>
-        '\x80' + Buffer.from((datum as string).replaceAll('-', ''), 'hex').latin1Slice();
-    case 'date':
-      return (datum) => encodeKeyInteger(dateToInteger(datum as number));
-    case 'interval':
-      return (datum) => encodeKeyBigint(intervalSpan(datum as Interval));
-    case 'array':
-    case 'int2vector':
-    case 'oidvector':
-      return arrayEncoder(pieceEncoderFor(partColumn(elementOf(type))));
-    case 'module':
-      return moduleEncoder(type);
-    case 'range':
-    case 'multirange':
-      return valueEncoderFor(representationOf(type));
-    case 'void':
-      return () => '\x80';
-  }
+  if (isScalarType(type)) return scalarCodec(type).encode;
+  if (type.subtype !== undefined) return valueEncoderFor(rangeLayoutOf(type));
+  if (type.element !== undefined) return arrayEncoder(pieceEncoderFor(partColumn(elementOf(type))));
+  const fields = fieldsOf(type).map((field) => pieceEncoderFor(partColumn(field.type)));
+  return (datum) => encodeKeyRow(fields, datum);
 }
 
 function pieceReaderFor(type: SqlType): PieceReader {
-  switch (type.name) {
-    case 'int2':
-    case 'int4':
-    case 'oid':
-    case 'reg':
-    case 'char':
-      return (key, cursor, header, mask) => Number(decodeKeyInteger(key, cursor, header, mask));
-    case 'int8':
-    case 'time':
-    case 'timetz':
-    case 'timestamp':
-    case 'timestamptz':
-      return (key, cursor, header, mask) => BigInt(decodeKeyInteger(key, cursor, header, mask));
-    case 'bool':
-      return (_key, _cursor, header) => header === 0x81;
-    case 'text':
-    case 'varchar':
-    case 'enum':
-    case 'name':
-    case 'citext':
-    case 'opaque':
-    case 'unknown':
-      return decodeKeyText;
-    case 'bpchar': {
-      const length = Math.max(0, characterLimit(type));
-      return (key, cursor, header, mask) =>
-        padCharacters(decodeKeyText(key, cursor, header, mask), length);
-    }
-    case 'float4':
-    case 'float8':
-      return (key, cursor, _header, mask) => decodeKeyFloat(key, cursor, mask);
-    case 'numeric':
-      return numericReader(type);
-    case 'jsonb':
-      return decodeKeyJson;
-    case 'json':
-    case 'jsonpath':
-      throw incomparable('a comparison function', type);
-    case 'record':
-      return rowReader(fieldsOf(type).map((field) => pieceReaderFor(field.type)));
-    case 'bytea':
-      return decodeKeyBytes;
-    case 'uuid':
-      return decodeUuidPiece;
-    case 'date':
-      return (key, cursor, header, mask) =>
-        integerToDate(Number(decodeKeyInteger(key, cursor, header, mask)));
-    case 'interval':
-      return (key, cursor, header, mask) => {
-        const span = BigInt(decodeKeyInteger(key, cursor, header, mask));
-        const days = span / MICROS_PER_DAY;
-        return { months: 0, days: Number(days), micros: span - days * MICROS_PER_DAY };
-      };
-    case 'array':
-    case 'int2vector':
-    case 'oidvector':
-      return arrayReader(pieceReaderFor(elementOf(type)));
-    case 'module':
-      return keyKeepsValue(type) ? pieceReaderFor(representationOf(type)) : decodeKeyBytes;
-    case 'range':
-    case 'multirange':
-      return pieceReaderFor(representationOf(type));
-    case 'void':
-      return () => '';
-  }
+  if (isScalarType(type)) return scalarCodec(type).readerFor(type);
+  if (type.subtype !== undefined) return pieceReaderFor(rangeLayoutOf(type));
+  if (type.element !== undefined) return arrayReader(pieceReaderFor(elementOf(type)));
+  return rowReader(fieldsOf(type).map((field) => pieceReaderFor(field.type)));
 }
 
-function moduleEncoder(type: SqlType): PieceEncoder {
-  const { order } = moduleOf(type);
-  if (order === 'kept') return valueEncoderFor(representationOf(type));
-  return (datum) => {
-    if (order === 'none') throw incomparable('a comparison function', type);
-    return encodeKeyBytes(order.sortKey(datum));
-  };
+function paddingReader(type: SqlType): PieceReader {
+  const length = Math.max(0, characterLimit(type));
+  return (key, cursor, header, mask) =>
+    padCharacters(decodeKeyText(key, cursor, header, mask), length);
+}
+
+function decodeIntervalPiece(key: string, cursor: KeyCursor, header: number, mask: number): Datum {
+  const span = BigInt(decodeKeyInteger(key, cursor, header, mask));
+  const days = span / MICROS_PER_DAY;
+  return { months: 0, days: Number(days), micros: span - days * MICROS_PER_DAY };
 }
 
 function numericReader(type: SqlType): PieceReader {
@@ -356,14 +297,6 @@ function arrayReader(read: PieceReader): PieceReader {
     const lowerBounds = Array.from({ length: dimensions }, integer);
     return { lengths: dimensions === 1 ? [elements.length] : lengths, lowerBounds, elements };
   };
-}
-
-export function dateToInteger(days: number): number {
-  return days === Infinity ? DATE_INFINITY : days === -Infinity ? DATE_MINUS_INFINITY : days;
-}
-
-export function integerToDate(days: number): number {
-  return days === DATE_INFINITY ? Infinity : days === DATE_MINUS_INFINITY ? -Infinity : days;
 }
 
 function decodeUuidPiece(key: string, cursor: KeyCursor, header: number, mask: number): string {

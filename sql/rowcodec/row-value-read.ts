@@ -13,9 +13,11 @@ import {
   makeDecimal,
 } from '../types/numeric/decimal.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
-import { characterLimit, elementOf, fieldsOf, representationOf } from '../types/sql-type.ts';
+import { characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
+import { rangeLayoutOf } from '../types/type-registry.ts';
+import { moduleOf } from '../types/modules/all-modules.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { integerToDate } from './row-key.ts';
+import { integerToDate } from '../types/modules/datetimes.ts';
 import { DECIMAL_FLAG } from './row-value-write.ts';
 import { listArray } from '../types/arrays/array.ts';
 
@@ -38,20 +40,16 @@ export function payloadEnd(bytes: Buffer, payload: number, kind: number): number
 }
 
 export function payloadReaderFor(type: SqlType): PayloadReader {
-  switch (type.name) {
-    case 'int2':
+  if (type.subtype !== undefined) return payloadReaderFor(rangeLayoutOf(type));
+  if (type.element !== undefined) return arrayReader(payloadReaderFor(elementOf(type)));
+  if (type.fields !== undefined) return rowReader(type);
+  switch (moduleOf(type).representation) {
     case 'int4':
-    case 'oid':
     case 'reg':
-    case 'char':
       return readInteger;
     case 'date':
       return (bytes, start, kind) => integerToDate(readInteger(bytes, start, kind));
     case 'int8':
-    case 'time':
-    case 'timetz':
-    case 'timestamp':
-    case 'timestamptz':
       return readBigint;
     case 'bool':
       return (bytes, start, kind) => readInteger(bytes, start, kind) !== 0;
@@ -80,23 +78,13 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
       };
     }
     case 'text':
-    case 'varchar':
     case 'enum':
-    case 'name':
     case 'citext':
-    case 'opaque':
-    case 'unknown':
     case 'void':
-    case 'json':
-    case 'jsonpath':
       return readText;
     case 'bytea':
     case 'jsonb':
       return (bytes, start, kind, end) => bytes.subarray(contentStart(start, kind), end);
-    case 'module':
-    case 'range':
-    case 'multirange':
-      return payloadReaderFor(representationOf(type));
     case 'uuid':
       return (bytes, start, kind, end) => {
         expectKind(kind, 7);
@@ -106,12 +94,6 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
       return readDecimal;
     case 'interval':
       return readInterval;
-    case 'array':
-    case 'int2vector':
-    case 'oidvector':
-      return arrayReader(payloadReaderFor(elementOf(type)));
-    case 'record':
-      return rowReader(type);
   }
 }
 

@@ -7,9 +7,11 @@ import { blanks } from '../types/text/characters.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
-import { characterLimit, elementOf, fieldsOf, representationOf } from '../types/sql-type.ts';
+import { characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
+import { rangeLayoutOf } from '../types/type-registry.ts';
+import { moduleOf } from '../types/modules/all-modules.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { dateToInteger } from './row-key.ts';
+import { dateToInteger } from '../types/modules/datetimes.ts';
 
 /** Writes the tag and payload of a non-null datum. */
 export type PayloadWriter = (out: RowScratch, idDelta: number, datum: Datum) => void;
@@ -193,20 +195,16 @@ export class RowScratch {
 }
 
 export function payloadWriterFor(type: SqlType): PayloadWriter {
-  switch (type.name) {
-    case 'int2':
+  if (type.subtype !== undefined) return payloadWriterFor(rangeLayoutOf(type));
+  if (type.element !== undefined) return arrayWriter(payloadWriterFor(elementOf(type)));
+  if (type.fields !== undefined) return rowWriter(type);
+  switch (moduleOf(type).representation) {
     case 'int4':
-    case 'oid':
     case 'reg':
-    case 'char':
       return (out, delta, datum) => out.integer(delta, datum as number);
     case 'date':
       return (out, delta, datum) => out.integer(delta, dateToInteger(datum as number));
     case 'int8':
-    case 'time':
-    case 'timetz':
-    case 'timestamp':
-    case 'timestamptz':
       return (out, delta, datum) => {
         const value = datum as bigint;
         if (value >= -2147483648n && value < 2147483648n) out.integer(delta, Number(value));
@@ -226,35 +224,19 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
         out.text(delta, datum === empty ? '' : trimBlanks(datum as string));
     }
     case 'text':
-    case 'varchar':
     case 'enum':
-    case 'name':
     case 'citext':
-    case 'opaque':
-    case 'unknown':
     case 'void':
-    case 'json':
-    case 'jsonpath':
       return (out, delta, datum) => out.text(delta, datum as string);
     case 'bytea':
     case 'jsonb':
       return (out, delta, datum) => out.bytes(delta, datum as Uint8Array);
-    case 'module':
-    case 'range':
-    case 'multirange':
-      return payloadWriterFor(representationOf(type));
     case 'uuid':
       return (out, delta, datum) => out.uuid(delta, datum as string);
     case 'numeric':
       return (out, delta, datum) => out.decimal(delta, datum as Decimal);
     case 'interval':
       return (out, delta, datum) => out.bytes(delta, intervalBytes(datum as Interval));
-    case 'array':
-    case 'int2vector':
-    case 'oidvector':
-      return arrayWriter(payloadWriterFor(elementOf(type)));
-    case 'record':
-      return rowWriter(type);
   }
 }
 

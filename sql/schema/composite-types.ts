@@ -10,7 +10,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTable, AlterTableAction } from '../parser/ast/ast-schema.ts';
 import type { AttributeChange, AttributeDefinition } from '../parser/ast/ast-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { categoryOf, displayName } from '../types/sql-type.ts';
+import { categoryOf, displayName } from '../types/type-registry.ts';
 import { rejectTypeChangeIfUsed } from './alter-columns.ts';
 import { collatedType } from './create-table.ts';
 import { rejectRenameBreakingViews } from './indirect-readers.ts';

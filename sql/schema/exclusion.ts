@@ -9,7 +9,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
 import type { ExcludeConstraint } from '../parser/ast/ast-schema.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { timingOf } from './foreign-keys.ts';
 import { indexConditionOf, indexColumnsOf } from './index-columns.ts';
 import { methodOf, methodParts } from './index-methods.ts';

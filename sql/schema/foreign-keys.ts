@@ -23,7 +23,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { ForeignKeyConstraint } from '../parser/ast/ast-schema.ts';
 import type { Identifier, QualifiedName } from '../parser/ast/ast.ts';
 import { keyConversion } from '../types/casts/key-conversion.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { checkGeneratedForeignKey } from './generated-columns.ts';
 import { changeTable } from './inheritance-links.ts';
 import type { SchemaEditor } from './schema-change.ts';

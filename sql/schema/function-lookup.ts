@@ -3,7 +3,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { CommentTarget } from '../parser/ast/ast-statement.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import type { NamedFunction } from '../catalog/system/function-rows.ts';
 import { allFunctions } from '../catalog/system/function-rows.ts';

@@ -10,7 +10,7 @@ import type { ColumnOptions } from '../parser/ast/ast-partition.ts';
 import type { ColumnDefinition, CreateTable, TableConstraint } from '../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { formatType } from '../types/sql-type.ts';
+import { formatType } from '../types/type-registry.ts';
 import { addOwnedSequence, copyDefault, setDefault } from './column-defaults.ts';
 import { copyColumn } from './copy-table.ts';
 import { collatedType, createTable } from './create-table.ts';

@@ -16,7 +16,7 @@ import { columnNames } from '../parser/ast/column-names.ts';
 import { isComparable } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { tableWithId } from './inheritance-links.ts';
 import { indexColumnsOf } from './index-columns.ts';
 import type { SchemaEditor } from './schema-change.ts';

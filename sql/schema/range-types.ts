@@ -12,8 +12,9 @@ import type { RangeOption } from '../parser/ast/ast-types.ts';
 import type { TypeName } from '../parser/ast/ast.ts';
 import { userTypesIn } from '../types/user-types.ts';
 import type { RangeDefinition } from '../types/user-types.ts';
-import { categoryOf, displayName, withModifier } from '../types/sql-type.ts';
-import { truncateName } from '../types/text-format.ts';
+import { categoryOf, displayName } from '../types/type-registry.ts';
+import { withModifier } from '../types/sql-type.ts';
+import { truncateName } from '../types/modules/strings.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { isComparable } from '../types/compare.ts';
 

@@ -30,7 +30,7 @@ import { findObject } from '../ddl/object-kind.ts';
 import { withNamedRelations } from '../ddl/relation-literals.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { keepsLabels } from '../types/enumeration.ts';
+import { keepsLabels } from '../types/user-types.ts';
 import { sameType } from '../types/sql-type.ts';
 import { SchemaNames } from './schema-names.ts';
 import { updateReplicaCount } from './table-replicas.ts';

@@ -31,7 +31,7 @@ import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { namedPart, userTypeName } from '../types/user-types.ts';
 import { SchemaPrivileges } from './schema-privileges.ts';
 

@@ -14,7 +14,8 @@ import type { AlterSequence, CreateSequence, SequenceOption } from '../parser/as
 import { relationOfText } from '../parser/names/relation-names.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { INT8, displayName, isIntegerType } from '../types/sql-type.ts';
+import { INT8, isIntegerType } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { decodeText } from '../types/text-format.ts';
 import { changeTable, tableWithId } from './inheritance-links.ts';
 import { ownedBy } from './roles/owners.ts';

@@ -11,7 +11,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { AlterTableAction, StorageParameter } from '../parser/ast/ast-schema.ts';
 import type { ColumnTuningChange, ReplicaIdentity, Tuning } from '../parser/ast/ast-maintenance.ts';
-import { displayName } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import { referencesTo } from './foreign-keys.ts';
 import type { SchemaEditor } from './schema-change.ts';
 import { checkAccessMethod, checkIndexParameters, checkTablespace } from './storage-parameters.ts';

@@ -22,16 +22,17 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { typesAfter } from '../plan/domain-expressions.ts';
-import { keepsLabels } from '../types/enumeration.ts';
-import type { RecordField, SqlType } from '../types/sql-type.ts';
-import { displayName, recordOf, typeOid } from '../types/sql-type.ts';
 import {
+  keepsLabels,
   hasCollatedFields,
   embedsType,
   userTypeName,
   mapFields,
   partsOf,
 } from '../types/user-types.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
+import { recordOf, typeOid } from '../types/sql-type.ts';
 import { withoutInheritance } from './indirect-readers.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-change.ts';

@@ -14,7 +14,8 @@ import type { AlterTableAction, ColumnDefinition } from '../parser/ast/ast-schem
 import type { AttributeChange, TypedTableClause } from '../parser/ast/ast-types.ts';
 import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName, typeOid } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
+import { typeOid } from '../types/sql-type.ts';
 import { checkColumnType } from './roles/type-usage.ts';
 import type { SchemaEditor } from './schema-change.ts';
 

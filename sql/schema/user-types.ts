@@ -17,7 +17,7 @@ import type { AlterType, CreateType, Drop } from '../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
 import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { displayName, typeByName } from '../types/sql-type.ts';
+import { displayName, typeByName } from '../types/type-registry.ts';
 import { alterAttributes, defineAttributes } from './composite-types.ts';
 import { alterDomain, defineDomain } from './domains.ts';
 import { alterLabels, defineLabels } from './enum-types.ts';

@@ -1,15 +1,17 @@
 /** A sequential reader for the binary form of one value. Missing bytes throw 08P01, and leftover bytes throw 22P03. */
+import { asBuffer } from '../../src/base/bytes.ts';
 import { SqlError } from '../errors/sql-error.ts';
+import type { TextEncoding } from './text/encoding.ts';
 
 export class BinaryInput {
+  /** The client's encoding of strings. */
+  readonly encoding: TextEncoding;
   readonly #bytes: Buffer;
-  readonly #decode: (bytes: Buffer) => string;
   #offset = 0;
 
-  /** `decode` converts strings from the client's encoding. */
-  constructor(bytes: Buffer, decode: (bytes: Buffer) => string) {
-    this.#bytes = bytes;
-    this.#decode = decode;
+  constructor(bytes: Uint8Array, encoding: TextEncoding) {
+    this.encoding = encoding;
+    this.#bytes = asBuffer(bytes);
   }
 
   get remaining(): number {
@@ -18,35 +20,39 @@ export class BinaryInput {
 
   /** Returns a view of the connection's buffer, which is reused. The caller must copy the bytes to keep them. */
   bytes(length = this.remaining): Buffer {
-    if (length < 0 || length > this.remaining) {
-      throw new SqlError('08P01', 'insufficient data left in message');
-    }
-    this.#offset += length;
-    return this.#bytes.subarray(this.#offset - length, this.#offset);
+    return this.#bytes.subarray(this.#take(length), this.#offset);
   }
 
   u8(): number {
-    return this.bytes(1).readUInt8();
+    return this.#bytes.readUInt8(this.#take(1));
   }
 
   u16(): number {
-    return this.bytes(2).readUInt16BE();
+    return this.#bytes.readUInt16BE(this.#take(2));
+  }
+
+  i16(): number {
+    return this.#bytes.readInt16BE(this.#take(2));
   }
 
   i32(): number {
-    return this.bytes(4).readInt32BE();
+    return this.#bytes.readInt32BE(this.#take(4));
   }
 
   i64(): bigint {
-    return this.bytes(8).readBigInt64BE();
+    return this.#bytes.readBigInt64BE(this.#take(8));
+  }
+
+  f32(): number {
+    return this.#bytes.readFloatBE(this.#take(4));
   }
 
   f64(): number {
-    return this.bytes(8).readDoubleBE();
+    return this.#bytes.readDoubleBE(this.#take(8));
   }
 
   text(length = this.remaining): string {
-    return this.#decode(this.bytes(length));
+    return this.encoding.decode(this.#bytes, this.#take(length), this.#offset);
   }
 
   cstring(): string {
@@ -59,5 +65,14 @@ export class BinaryInput {
 
   end(): void {
     if (this.remaining > 0) throw new SqlError('22P03', 'incorrect binary data format');
+  }
+
+  /** Consumes `length` bytes, and returns the offset of the first. */
+  #take(length: number): number {
+    if (length < 0 || length > this.remaining) {
+      throw new SqlError('08P01', 'insufficient data left in message');
+    }
+    this.#offset += length;
+    return this.#offset - length;
   }
 }

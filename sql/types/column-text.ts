@@ -4,7 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { SqlType } from './sql-type.ts';
-import { systemTypeByName } from './sql-type.ts';
+import { systemTypeByName } from './type-registry.ts';
 
 export interface ColumnNotation {
   readonly name: string;

@@ -7,11 +7,10 @@
  * - Intervals compare by length, with 30 days to a month.
  * - Arrays compare element by element, with NULLs equal and last, then by length, then by dimensions.
  */
-import { asBuffer } from '../../src/base/bytes.ts';
 import { compareDecimals, decimalKey } from './numeric/decimal.ts';
-import type { Decimal } from './numeric/decimal.ts';
-import type { ArrayValue, Datum, Interval } from './datum.ts';
+import type { ArrayValue, Datum, Interval, Value } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
+import { asBuffer } from '../../src/base/bytes.ts';
 import { must } from '../../src/base/assert.ts';
 import { compareText, lowerCase } from './text/characters.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -20,21 +19,78 @@ import { JsonbNode } from './json/jsonb-node.ts';
 import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
 import { localeComparator } from './text/collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
-import {
-  BYTEA,
-  representationOf,
-  withoutCollation,
-  displayName,
-  elementOf,
-  fieldsOf,
-} from './sql-type.ts';
-import { isSameShape, shapeOf, unmixed } from './records/mixed-records.ts';
+import type { Representation, RepresentedAs } from './modules/type-module.ts';
+import { elementOf, fieldsOf, isScalarType, withoutCollation } from './sql-type.ts';
+import { displayName, rangeLayoutOf } from './type-registry.ts';
+import { byVariant, isSameShape, shapeOf, unmixed } from './records/mixed-records.ts';
 
 export { compareText };
 
 export type Comparator = (a: Datum, b: Datum) => number;
 
+type GroupKey = string | number | bigint;
+
 const MICROS_PER_DAY = 86400000000n;
+
+/** How the datums of one representation are compared and hashed. */
+interface Order<T = Datum> {
+  compare(this: void, a: T, b: T): number;
+  groupKey(this: void, datum: T): GroupKey;
+  /** For a string that is compared in another form: that form. Applying it twice changes nothing. */
+  comparedText?(this: void, datum: T): string;
+}
+
+const PRIMITIVE: Order<GroupKey> = { compare: comparePrimitive, groupKey: (datum) => datum };
+const FLOAT: Order<number> = { compare: compareFloats, groupKey: (value) => value + 0 };
+
+const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } = {
+  bool: { compare: comparePrimitive, groupKey: (value) => (value ? 1 : 0) },
+  int4: PRIMITIVE,
+  reg: { compare: comparePrimitive, groupKey: Number },
+  date: PRIMITIVE,
+  int8: PRIMITIVE,
+  float4: FLOAT,
+  float8: FLOAT,
+  numeric: { compare: compareDecimals, groupKey: decimalKey },
+  text: { compare: compareText, groupKey: PRIMITIVE.groupKey },
+  bpchar: {
+    compare: (a, b) => compareText(trimBlanks(a), trimBlanks(b)),
+    groupKey: trimBlanks,
+    comparedText: trimBlanks,
+  },
+  citext: {
+    compare: (a, b) => compareText(lowerCase(a), lowerCase(b)),
+    groupKey: lowerCase,
+    comparedText: lowerCase,
+  },
+  enum: PRIMITIVE,
+  uuid: PRIMITIVE,
+  void: PRIMITIVE,
+  bytea: { compare: compareBytes, groupKey: (bytes) => asBuffer(bytes).latin1Slice() },
+  jsonb: {
+    compare: (a, b) => compareJsonb(JsonbNode.of(a), JsonbNode.of(b)),
+    groupKey: (datum) => jsonbKey(JsonbNode.of(datum)),
+  },
+  interval: {
+    compare: (a, b) => comparePrimitive(intervalSpan(a), intervalSpan(b)),
+    groupKey: intervalSpan,
+  },
+};
+
+function scalarOrder(type: SqlType): Order {
+  const { order, representation } = moduleOf(type);
+  if (order === 'kept') return ORDERS[representation];
+  const sortKey = (datum: Value, operation: string): Uint8Array => {
+    if (order === 'none') throw incomparable(operation, type);
+    return order.sortKey(datum);
+  };
+  const comparing = 'a comparison function';
+  const byKey: Order<Value> = {
+    compare: (a, b) => compareBytes(sortKey(a, comparing), sortKey(b, comparing)),
+    groupKey: (datum) => ORDERS.bytea.groupKey(sortKey(datum, 'an equality operator')),
+  };
+  return byKey;
+}
 
 /**
  * Returns the comparator of a type. An integer comparator also accepts datums of different integer types (number
@@ -45,67 +101,16 @@ export function comparatorFor(type: SqlType): Comparator {
   if (collation?.isOrder === true && collation.locale !== undefined) {
     return compareCollated(type, collation.locale);
   }
-  switch (type.name) {
-    case 'text':
-    case 'varchar':
-    case 'name':
-    case 'opaque':
-    case 'unknown':
-      return compareTextDatums;
-    case 'bpchar':
-      return (a, b) => compareText(trimBlanks(a as string), trimBlanks(b as string));
-    case 'citext':
-      return (a, b) => compareText(lowerCase(a as string), lowerCase(b as string));
-    case 'float4':
-    case 'float8':
-      return compareFloats as Comparator;
-    case 'numeric':
-      return (a, b) => compareDecimals(a as Decimal, b as Decimal);
-    case 'bytea':
-      return (a, b) => compareBytes(a as Uint8Array, b as Uint8Array);
-    case 'json':
-    case 'jsonpath':
-      return () => {
-        throw incomparable('a comparison function', type);
-      };
-    case 'module':
-      return compareModule(type);
-    case 'range':
-    case 'multirange':
-      return comparatorFor(representationOf(type));
-    case 'jsonb':
-      return (a, b) => compareJsonb(JsonbNode.of(a), JsonbNode.of(b));
-    case 'interval':
-      return (a, b) => comparePrimitive(intervalSpan(a as Interval), intervalSpan(b as Interval));
-    case 'array':
-    case 'int2vector':
-    case 'oidvector': {
-      const compare = comparatorFor(elementOf(type));
-      return (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);
-    }
-    case 'record': {
-      if (type.variants !== undefined) return recordComparator(type, type);
-      // Each field can use its own collation, because no index contains rows with collated fields.
-      const orders = fieldsOf(type).map((field) => comparatorFor(withCollationOrder(field.type)));
-      return (a, b) => compareRecords(a as ArrayValue, b as ArrayValue, orders);
-    }
-    case 'bool':
-    case 'int2':
-    case 'int4':
-    case 'int8':
-    case 'oid':
-    case 'reg':
-    case 'char':
-    case 'uuid':
-    case 'enum':
-    case 'date':
-    case 'time':
-    case 'timetz':
-    case 'timestamp':
-    case 'timestamptz':
-    case 'void':
-      return comparePrimitive as Comparator;
+  if (isScalarType(type)) return scalarOrder(type).compare;
+  if (type.subtype !== undefined) return comparatorFor(rangeLayoutOf(type));
+  if (type.element !== undefined) {
+    const compare = comparatorFor(elementOf(type));
+    return (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);
   }
+  if (type.variants !== undefined) return recordComparator(type, type);
+  // Each field can use its own collation, because no index contains rows with collated fields.
+  const orders = fieldsOf(type).map((field) => comparatorFor(withCollationOrder(field.type)));
+  return (a, b) => compareRecords(a as ArrayValue, b as ArrayValue, orders);
 }
 
 /**
@@ -116,71 +121,36 @@ export function sortOrderFor(type: SqlType): {
   readonly keyOf: (datum: Datum) => Datum;
   readonly compare: Comparator;
 } {
-  const isCollated = type.collation?.isOrder === true;
-  if (isCollated || (type.name !== 'bpchar' && type.name !== 'citext')) {
-    return { keyOf: (datum) => datum, compare: comparatorFor(type) };
-  }
-  const comparedPart = type.name === 'bpchar' ? trimBlanks : lowerCase;
-  return {
-    keyOf: (datum) => (datum === null ? null : comparedPart(datum as string)),
-    compare: compareTextDatums,
-  };
+  const isPlain = isScalarType(type) && type.collation?.isOrder !== true;
+  const comparedText = isPlain ? scalarOrder(type).comparedText : undefined;
+  if (comparedText === undefined) return { keyOf: (datum) => datum, compare: comparatorFor(type) };
+  const { compare }: Order = ORDERS.text;
+  return { keyOf: (datum) => (datum === null ? null : comparedText(datum)), compare };
 }
 
 /**
- * Returns the hash key of a datum, for hash joins, grouping and DISTINCT. Two keys are equal (by `isSameKey`, or in a
- * `Map`) exactly if their datums compare equal. Do not mix keys of different types. Cast different integer types to
- * int8 first.
+ * Returns the function that gives the hash key of a datum, for hash joins, grouping and DISTINCT. Two keys are equal
+ * (by `isSameKey`, or in a `Map`) exactly if their datums compare equal. Do not mix keys of different types. Cast
+ * different integer types to int8 first.
  */
-export function groupKey(type: SqlType, datum: Datum): string | number | bigint {
-  switch (type.name) {
-    case 'bool':
-      return datum === true ? 1 : 0;
-    case 'reg':
-      return Number(datum);
-    case 'numeric':
-      return decimalKey(datum as Decimal);
-    case 'bpchar':
-      return trimBlanks(datum as string);
-    case 'citext':
-      return lowerCase(datum as string);
-    case 'bytea':
-      return asBuffer(datum as Uint8Array).latin1Slice();
-    case 'interval':
-      return intervalSpan(datum as Interval);
-    case 'json':
-    case 'jsonpath':
-      throw incomparable('an equality operator', type);
-    case 'module': {
-      const { order } = moduleOf(type);
-      if (order === 'none') throw incomparable('an equality operator', type);
-      return order === 'kept'
-        ? groupKey(representationOf(type), datum)
-        : groupKey(BYTEA, order.sortKey(datum));
-    }
-    case 'range':
-    case 'multirange':
-      return groupKey(representationOf(type), datum);
-    case 'jsonb':
-      return jsonbKey(JsonbNode.of(datum));
-    case 'record': {
-      if (type.variants !== undefined) {
-        const row = unmixed(type, datum);
-        return `${shapeOf(row.type)}${groupKey(row.type, row.value)}`;
-      }
-      const { elements } = datum as ArrayValue;
-      return membersKey(elements, (i) => must(fieldsOf(type)[i]).type);
-    }
-    case 'float4':
-    case 'float8':
-      return (datum as number) + 0;
-    case 'array':
-    case 'int2vector':
-    case 'oidvector':
-      return arrayKey(elementOf(type), datum as ArrayValue);
-    default:
-      return datum as string | number | bigint;
+export function groupKeyFor(type: SqlType): (datum: Datum) => GroupKey {
+  if (isScalarType(type)) return scalarOrder(type).groupKey;
+  if (type.subtype !== undefined) return groupKeyFor(rangeLayoutOf(type));
+  if (type.element !== undefined) {
+    const keyOf = groupKeyFor(elementOf(type));
+    return (datum) => {
+      const { lengths, lowerBounds, elements } = datum as ArrayValue;
+      return `${lengths.join()} ${lowerBounds.join()} ${membersKey(elements, () => keyOf)}`;
+    };
   }
+  if (type.variants !== undefined) {
+    return byVariant(type.variants, (variant) => {
+      const [shape, keyOf] = [shapeOf(variant), groupKeyFor(variant)];
+      return (row) => `${shape}${keyOf(row)}`;
+    });
+  }
+  const keys = fieldsOf(type).map((field) => groupKeyFor(field.type));
+  return (datum) => membersKey((datum as ArrayValue).elements, (i) => must(keys[i]));
 }
 
 /** Compares two group keys as a Map does. `===` is wrong for them, because NaN equals NaN in SQL. */
@@ -188,31 +158,9 @@ export function isSameKey(a: unknown, b: unknown): boolean {
   return a === b || Object.is(a, b);
 }
 
-/** Returns `groupKey` specialized for one type, so that a hot loop does not dispatch on the type for each row. */
-export function groupKeyFor(type: SqlType): (datum: Datum) => string | number | bigint {
-  switch (type.name) {
-    case 'int2':
-    case 'int4':
-    case 'int8':
-    case 'oid':
-    case 'text':
-    case 'varchar':
-    case 'uuid':
-    case 'enum':
-    case 'date':
-    case 'timestamp':
-    case 'timestamptz':
-      return (datum) => datum as string | number | bigint;
-    case 'bpchar':
-      return (datum) => trimBlanks(datum as string);
-    default:
-      return (datum) => groupKey(type, datum);
-  }
-}
-
 /**
- * Returns PostgreSQL's error for a type that cannot be compared: `json`, `jsonpath`, some module types, and types that
- * contain one of them. `what` names the missing operation.
+ * Returns PostgreSQL's error for a type that cannot be compared, such as `json` or an array of it.
+ * `what` names the missing operation.
  */
 export function incomparable(what: string, type: SqlType, hint?: string): SqlError {
   const message = `could not identify ${what} for type ${displayName(type)}`;
@@ -220,17 +168,10 @@ export function incomparable(what: string, type: SqlType, hint?: string): SqlErr
 }
 
 export function isComparable(type: SqlType): boolean {
-  const parts = [
-    type.element,
-    ...(type.fields ?? []).map((field) => field.type),
-    ...(type.variants ?? []),
-  ];
-  return (
-    type.name !== 'json' &&
-    type.name !== 'jsonpath' &&
-    (type.name !== 'module' || moduleOf(type).order !== 'none') &&
-    parts.every((part) => part === undefined || isComparable(part))
-  );
+  if (isScalarType(type)) return moduleOf(type).order !== 'none';
+  const { element, fields = [], variants = [] } = type;
+  const parts = [element, ...fields.map((field) => field.type), ...variants];
+  return parts.every((part) => part === undefined || isComparable(part));
 }
 
 export function compareFloats(a: number, b: number): number {
@@ -242,15 +183,6 @@ export function compareFloats(a: number, b: number): number {
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return asBuffer(a).compare(b);
-}
-
-function compareModule(type: SqlType): Comparator {
-  const { order } = moduleOf(type);
-  if (order === 'kept') return comparatorFor(representationOf(type));
-  return (a, b) => {
-    if (order === 'none') throw incomparable('a comparison function', type);
-    return compareBytes(order.sortKey(a), order.sortKey(b));
-  };
 }
 
 function compareCollated(type: SqlType, locale: string): Comparator {
@@ -347,18 +279,17 @@ function compareShapes(a: ArrayValue, b: ArrayValue): number {
   return 0;
 }
 
-function arrayKey(element: SqlType, { lengths, lowerBounds, elements }: ArrayValue): string {
-  return `${lengths.join()} ${lowerBounds.join()} ${membersKey(elements, () => element)}`;
-}
-
 /**
  * Returns the hash key of a list. Each member is prefixed with its length, so different lists cannot produce the same
  * key.
  */
-function membersKey(members: readonly Datum[], typeOf: (i: number) => SqlType): string {
+function membersKey(
+  members: readonly Datum[],
+  keyFor: (i: number) => (datum: Datum) => GroupKey,
+): string {
   const keys = members.map((datum, i) => {
     if (datum === null) return '-';
-    const key = String(groupKey(typeOf(i), datum));
+    const key = String(keyFor(i)(datum));
     return `${key.length}:${key}`;
   });
   return keys.join('');
@@ -377,10 +308,6 @@ export function trimBlanks(text: string): string {
   let end = text.length;
   while (end > 0 && text.charCodeAt(end - 1) === 32) end--;
   return end === text.length ? text : text.slice(0, end);
-}
-
-function compareTextDatums(a: Datum, b: Datum): number {
-  return compareText(a as string, b as string);
 }
 
 function comparePrimitive<T extends number | bigint | string | boolean>(a: T, b: T): number {

@@ -2,6 +2,7 @@
 import type { Datum, Row } from './datum.ts';
 import type { Decimal } from './numeric/decimal.ts';
 import type { SqlType } from './sql-type.ts';
+import { typeLength } from './type-registry.ts';
 
 const ROW_BYTES = 48;
 /** Arrays with more elements than this have their size cached, because a join or a loop may ask for it once per row. */
@@ -12,15 +13,9 @@ const SHORT_NUMBER_MIN = -SHORT_NUMBER_MAX;
 
 const arraySizes = new WeakMap<Row, { readonly length: number; readonly bytes: number }>();
 
-const FIXED_SIZE_TYPES: ReadonlySet<string> = new Set(
-  'bool int2 int4 int8 oid float4 float8 date time timetz timestamp timestamptz interval uuid name'.split(
-    ' ',
-  ),
-);
-
-/** Returns whether values of the type can be large. */
-export function isVariableSize({ name }: SqlType): boolean {
-  return !FIXED_SIZE_TYPES.has(name);
+/** Returns whether values of the type can be large. An opaque value is any string, whatever length its type declares. */
+export function isVariableSize(type: SqlType): boolean {
+  return typeLength(type) < 0 || type.name === 'opaque';
 }
 
 export function rowBytes(row: Row): number {

@@ -23,7 +23,7 @@
  * | jsonb                       | Uint8Array, see json/jsonb-node.ts                             |
  * | arrays, int2vector, oidvector | `ArrayValue`                                                 |
  * | aclitem, pg_node_tree, ...  | string                                                         |
- * | types of modules            | string, Uint8Array or bigint: modules/type-module.ts           |
+ * | other scalar types          | as their module says, see modules/type-module.ts               |
  * | ranges, multiranges         | `ArrayValue`, see ranges/range.ts                              |
  * | any                         | null is SQL NULL                                               |
  */

@@ -8,7 +8,6 @@
  * inserted between two others gets a short string between their ranks, such as `a0V`.
  */
 import { must } from '../../src/base/assert.ts';
-import type { SqlType } from './sql-type.ts';
 
 export interface EnumLabel {
   readonly name: string;
@@ -57,27 +56,6 @@ export function enumOidOf(oid: number): number {
     : oid;
 }
 
-/**
- * Returns whether the type is defined by a catalog descriptor: an enum, a user-defined range type or an extension type.
- */
-export function isCatalogType({ name, oid, enumeration }: SqlType): boolean {
-  return name === 'enum' || enumeration !== undefined || isFixedOid(oid);
-}
-
-/**
- * Returns whether the OID alone does not describe the type. This applies to row types, domains, catalog-defined types
- * and arrays of them. Such types must not be cached by OID.
- */
-export function hasTypeDefinition(type: SqlType): boolean {
-  const { name, element, domain } = type;
-  if (domain !== undefined) return true;
-  return (
-    isCatalogType(type) ||
-    name === 'record' ||
-    (element !== undefined && hasTypeDefinition(element))
-  );
-}
-
 /** The digits of a rank, in ASCII order, so that ranks can be compared as plain strings. */
 const DIGITS = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 
@@ -99,17 +77,6 @@ function mapsOf(enumeration: Enumeration): LabelMaps {
     maps.set(enumeration, known);
   }
   return known;
-}
-
-/**
- * Returns whether every value of type `before` prints the same under type `after`, that is, no enum label was renamed.
- */
-export function keepsLabels(before: SqlType, after: SqlType): boolean {
-  if (before.element !== undefined) return keepsLabels(before.element, after.element ?? after);
-  if (before.fields !== undefined) return before.fields === after.fields;
-  const [old, now] = [before.enumeration, after.enumeration];
-  if (old === undefined || now === undefined || old === now) return true;
-  return old.labels.every(({ name, rank }) => rankOfLabel(now, name) === rank);
 }
 
 export function rankOfLabel(enumeration: Enumeration, name: string): string | undefined {

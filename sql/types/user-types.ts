@@ -6,39 +6,11 @@
  * values as values of the base type.
  */
 import type { Datum } from './datum.ts';
-import type { RecordField, SqlType } from './sql-type.ts';
-import { arrayOf, multirangeTypeOf, withoutDomain } from './sql-type.ts';
+import { rankOfLabel } from './enumeration.ts';
+import type { Domain, RecordField, SqlType, UserTypeName } from './sql-type.ts';
+import { arrayOf, multirangeTypeOf } from './type-registry.ts';
+import { withoutDomain } from './sql-type.ts';
 import { must } from '../../src/base/assert.ts';
-
-export interface DomainCheck {
-  readonly oid: number;
-  readonly name: string;
-  /** The CHECK expression, which refers to the checked value as `value`. */
-  readonly sql: string;
-  /** True if the constraint was added as NOT VALID, so older values may violate it. */
-  readonly isNotValidated?: boolean | undefined;
-  readonly comment?: string | undefined;
-  /** The user-defined types that `sql` refers to. */
-  readonly types?: readonly SqlType[] | undefined;
-}
-
-export interface DomainDefinition {
-  /** The base type, with its modifier and collation. It can be another domain. */
-  readonly base: SqlType;
-  readonly isNotNull: boolean;
-  readonly defaultSql?: string | undefined;
-  /** The user-defined types that the default expression refers to. */
-  readonly defaultTypes?: readonly SqlType[] | undefined;
-  readonly checks: readonly DomainCheck[];
-}
-
-export interface UserTypeName {
-  readonly oid: number;
-  readonly schema: string;
-  readonly name: string;
-}
-
-export type Domain = DomainDefinition & UserTypeName;
 
 /**
  * The definition given by CREATE TYPE ... AS RANGE. The range and multirange types share a schema, and the subtype is
@@ -213,4 +185,15 @@ export function isSameLayout(a: SqlType, b: SqlType): boolean {
 /** Returns whether the type is a user-defined range or multirange, which has a constructor function with its name. */
 export function isUserRange({ subtype, enumeration, domain }: SqlType): boolean {
   return subtype !== undefined && enumeration !== undefined && domain === undefined;
+}
+
+/**
+ * Returns whether every value of type `before` prints the same under type `after`, that is, no enum label was renamed.
+ */
+export function keepsLabels(before: SqlType, after: SqlType): boolean {
+  if (before.element !== undefined) return keepsLabels(before.element, after.element ?? after);
+  if (before.fields !== undefined) return before.fields === after.fields;
+  const [old, now] = [before.enumeration, after.enumeration];
+  if (old === undefined || now === undefined || old === now) return true;
+  return old.labels.every(({ name, rank }) => rankOfLabel(now, name) === rank);
 }

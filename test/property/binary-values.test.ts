@@ -9,7 +9,7 @@ import { SqlError } from '../../sql/errors/sql-error.ts';
 import { decodeBinary, encodeBinary } from '../../sql/types/binary-format.ts';
 import { DEFAULT_FORMAT } from '../../sql/types/format-context.ts';
 import type { SqlType } from '../../sql/types/sql-type.ts';
-import { allTypes } from '../../sql/types/sql-type.ts';
+import { allTypes } from '../../sql/types/type-registry.ts';
 import { encodeText } from '../../sql/types/text-format.ts';
 import { mutationsOf } from '../support/mutations.ts';
 

@@ -19,7 +19,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { RETRY_HINT, SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
 import { decodeText } from '../../sql/types/text-format.ts';
-import { formatType } from '../../sql/types/sql-type.ts';
+import { formatType } from '../../sql/types/type-registry.ts';
 import type { Result } from '../../src/app/sim/collecting-sink.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { ScriptHost } from './script-host.ts';

@@ -27,7 +27,8 @@ import {
   resolveWindowFunction,
 } from '../../functions/windows/window-functions.ts';
 import type { FunctionCall, SqlValueFunction } from '../../parser/ast/ast.ts';
-import { INT4, TEXT, displayName, isArrayType, typeByName } from '../../types/sql-type.ts';
+import { INT4, TEXT, isArrayType } from '../../types/sql-type.ts';
+import { displayName, typeByName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import {
   collatedFunction,

@@ -16,7 +16,8 @@ import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import { resolveFunction } from '../../functions/scalar-functions.ts';
 import { resolveWindowFunction } from '../../functions/windows/window-functions.ts';
 import type { FunctionCall, SortItem } from '../../parser/ast/ast.ts';
-import { TEXT, displayName } from '../../types/sql-type.ts';
+import { TEXT } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { Placed } from '../expressions/coerce.ts';
 import {
   coerceArgument,

@@ -9,7 +9,7 @@ import { constructorsOf } from '../../functions/groups/ranges.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { withVariadicArray } from '../../functions/variadic.ts';
 import type { FunctionCall } from '../../parser/ast/ast.ts';
-import { displayName, multirangeTypeOf } from '../../types/sql-type.ts';
+import { displayName, multirangeTypeOf } from '../../types/type-registry.ts';
 import { callOf } from './call-of.ts';
 import { coerceArgument } from '../expressions/coerce.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';

@@ -12,10 +12,9 @@ import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { resolveResultType } from '../../functions/polymorphic-types.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import type { FunctionCall } from '../../parser/ast/ast.ts';
-import { hasTypeDefinition } from '../../types/enumeration.ts';
+import { hasTypeDefinition, RECORD, elementOf, recordOf, typeOid } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { RECORD, catalogNameOf, displayName, elementOf } from '../../types/sql-type.ts';
-import { recordOf, typeOid } from '../../types/sql-type.ts';
+import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { Overload } from '../../functions/resolve-overload.ts';
 

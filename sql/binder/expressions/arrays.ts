@@ -21,16 +21,8 @@ import {
 } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import {
-  CHAR,
-  BOOL,
-  INT4,
-  arrayOf,
-  displayName,
-  elementOf,
-  isArrayType,
-  isUnknown,
-} from '../../types/sql-type.ts';
+import { CHAR, BOOL, INT4, elementOf, isArrayType, isUnknown } from '../../types/sql-type.ts';
+import { arrayOf, displayName } from '../../types/type-registry.ts';
 import { collatedOperator } from './collations.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

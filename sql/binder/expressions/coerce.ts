@@ -9,8 +9,8 @@ import type { NumberLiteral } from '../../parser/ast/ast.ts';
 import type { Cast, CastContext } from '../../types/casts/casts.ts';
 import { commonType, findCast, rowCastMismatch } from '../../types/casts/casts.ts';
 import type { Datum } from '../../types/datum.ts';
-import { hasTypeDefinition } from '../../types/enumeration.ts';
 import {
+  hasTypeDefinition,
   BOOL,
   INT4,
   INT8,
@@ -19,15 +19,13 @@ import {
   REGCLASS,
   TEXT,
   UNKNOWN,
-  displayName,
-  formatType,
-  isStringCategory,
   containsObjectNames,
   sameType,
   typeOid,
   withModifier,
   withoutDomain,
 } from '../../types/sql-type.ts';
+import { displayName, formatType, isStringCategory } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { BindContext } from '../bind-context.ts';

@@ -12,7 +12,7 @@ import type { TypeCollation } from '../../types/text/collation.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { categoryOf } from '../../types/sql-type.ts';
+import { categoryOf } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import { languageTag } from '../../types/text/collation.ts';
 

@@ -8,7 +8,7 @@ import { FUNCTION_GROUPS } from '../../functions/groups/all-groups.ts';
 import type { Subscripts } from '../../functions/groups/function-group.ts';
 import type { Subscript } from '../../parser/ast/ast.ts';
 import { canCoerce } from '../../types/casts/casts.ts';
-import { displayName } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { callOf } from '../calls/call-of.ts';
 import { coerceArgument } from './coerce.ts';

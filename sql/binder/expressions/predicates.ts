@@ -22,14 +22,14 @@ import type {
   RowConstructor,
 } from '../../parser/ast/ast.ts';
 import { commonType } from '../../types/casts/casts.ts';
-import { BOOL, BYTEA, TEXT, displayName, isArrayType, withModifier } from '../../types/sql-type.ts';
+import { BOOL, BYTEA, TEXT, isArrayType, withModifier } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { bindArrayComparison } from './arrays.ts';
-import type { BoundQuery } from '../bind-context.ts';
+import type { BoundQuery, BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import type { Placed } from './coerce.ts';
 import { coerceArgument, coerceCommon, coerceTo, reused } from './coerce.ts';
-import type { BindContext } from '../bind-context.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { bindOperator } from './expr-binder.ts';
 import type { FieldPair } from './row-comparisons.ts';

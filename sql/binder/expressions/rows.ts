@@ -8,16 +8,8 @@ import { typeOfDescriptor } from '../../catalog/row-types.ts';
 import { resolveTypeName } from '../../catalog/type-names.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
-import {
-  ACLITEM,
-  BOOL,
-  RECORD,
-  arrayOf,
-  displayName,
-  fieldsOf,
-  isUnknown,
-  recordOf,
-} from '../../types/sql-type.ts';
+import { ACLITEM, BOOL, RECORD, fieldsOf, isUnknown, recordOf } from '../../types/sql-type.ts';
+import { arrayOf, displayName } from '../../types/type-registry.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

@@ -10,7 +10,8 @@ import type { ProjectItem, Rel, RelColumn, SortKeyRel } from '../../algebra/rel.
 import { notSupported, SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr, Query, QueryBody, SetOperation, SortItem } from '../../parser/ast/ast.ts';
-import { displayName, INT8, sameType } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
+import { INT8, sameType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { CastContext } from '../../types/casts/casts.ts';
 import { bindAsOf } from './as-of.ts';

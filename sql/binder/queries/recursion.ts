@@ -6,7 +6,8 @@ import type { ProjectItem, Rel, RelColumn, WorkingRel } from '../../algebra/rel.
 import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CommonTableExpr, Query, QueryBody } from '../../parser/ast/ast.ts';
-import { displayName, formatType, sameType } from '../../types/sql-type.ts';
+import { displayName, formatType } from '../../types/type-registry.ts';
+import { sameType } from '../../types/sql-type.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { tryCoerce } from '../expressions/coerce.ts';

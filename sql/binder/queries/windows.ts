@@ -36,7 +36,8 @@ import type {
   WindowSpec,
 } from '../../parser/ast/ast.ts';
 import { canCoerce } from '../../types/casts/casts.ts';
-import { INT8, displayName } from '../../types/sql-type.ts';
+import { INT8 } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { resolveUnknownAsText, tryCoerce } from '../expressions/coerce.ts';

@@ -6,15 +6,14 @@ import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
+import { BYTEA, CITEXT } from '../../types/sql-type.ts';
 import {
-  BYTEA,
-  CITEXT,
   allTypes,
   catalogNameOf,
   categoryOf,
   displayName,
   typeOfOid,
-} from '../../types/sql-type.ts';
+} from '../../types/type-registry.ts';
 import { functionOid } from './function-oids.ts';
 import type { SystemRow } from './system-row.ts';
 import { WITH_MODIFIER, typeFunctions } from './type-rows.ts';

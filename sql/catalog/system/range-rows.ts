@@ -1,6 +1,7 @@
 /** The rows of pg_range. */
 import type { TypeDescriptor } from '../descriptors.ts';
-import { MULTIRANGES, boundTypeOf, subtypeOf } from '../../types/sql-type.ts';
+import { MULTIRANGES } from '../../types/type-registry.ts';
+import { boundTypeOf, subtypeOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SystemRow } from './system-row.ts';
 import { collationOf, operatorClassOf } from './type-facts.ts';

@@ -3,9 +3,9 @@
  * default operator class.
  */
 import type { SqlType } from '../../types/sql-type.ts';
-import { categoryOf, elementOf, typeLength } from '../../types/sql-type.ts';
+import { categoryOf, factsOf, typeLength } from '../../types/type-registry.ts';
+import { elementOf } from '../../types/sql-type.ts';
 import { MODULES, moduleOf } from '../../types/modules/all-modules.ts';
-import { isFixedOid } from '../../types/enumeration.ts';
 
 export interface TypeLayout {
   readonly length: number;
@@ -16,22 +16,19 @@ export interface TypeLayout {
 
 export function typeLayout(type: SqlType): TypeLayout {
   const length = typeLength(type);
-  const isByValue =
-    length > 0 &&
-    length <= 8 &&
-    (type.name !== 'module' || moduleOf(type).representation === 'int8');
+  const isByValue = length > 0 && length <= 8 && moduleOf(type).representation !== 'bytea';
   return { length, isByValue, align: alignOf(type, length), storage: storageOf(type, length) };
 }
 
 function alignOf(type: SqlType, length: number): TypeLayout['align'] {
   const part = type.name === 'array' ? elementOf(type) : type.subtype;
   if (part !== undefined) return alignOf(part, typeLength(part)) === 'd' ? 'd' : 'i';
-  if (length === 1 || type.name === 'name' || type.name === 'uuid' || length === -2) return 'c';
+  const { alignment, category } = factsOf(type);
+  if (alignment !== undefined) return alignment;
+  if (length === 1 || length === -2) return 'c';
   if (length === 2) return 's';
-  if (length === -1 && (categoryOf(type) === 'P' || type.name === 'record')) return 'd';
-  if (categoryOf(type) === 'G') return 'd';
-  if (type.name === 'module' && moduleOf(type).representation !== 'int8') return 'i';
-  return length === 8 || type.name === 'interval' || type.name === 'timetz' ? 'd' : 'i';
+  const isWide = category === 'G' || category === 'C' || (category === 'P' && length === -1);
+  return length === 8 || isWide ? 'd' : 'i';
 }
 
 function storageOf(type: SqlType, length: number): TypeLayout['storage'] {
@@ -51,37 +48,14 @@ export function collationOf(type: SqlType): number {
   return categoryOf(type) === 'S' ? DEFAULT_COLLATION : 0;
 }
 
-const FIRST_CLASS_OF_MODULES = 10100;
-
 /** The default B-tree operator classes: OID, name, and the OID of the indexed type. */
 export const OPERATOR_CLASSES: readonly (readonly [oid: number, name: string, type: number])[] = [
   [10000, 'array_ops', 2277],
-  [10003, 'bool_ops', 16],
-  [10004, 'bpchar_ops', 1042],
-  [10006, 'bytea_ops', 17],
-  [10007, 'char_ops', 18],
-  [3122, 'date_ops', 1082],
-  [10012, 'float4_ops', 700],
   [10069, 'enum_ops', 3500],
-  [3123, 'float8_ops', 701],
-  [1979, 'int2_ops', 21],
-  [1978, 'int4_ops', 23],
-  [3124, 'int8_ops', 20],
-  [10022, 'interval_ops', 1186],
-  [10088, 'jsonb_ops', 3802],
-  [10028, 'name_ops', 19],
-  [3125, 'numeric_ops', 1700],
-  [1981, 'oid_ops', 26],
   [10034, 'record_ops', 2249],
   [10032, 'oidvector_ops', 30],
-  [3126, 'text_ops', 25],
-  [10038, 'time_ops', 1083],
-  [3128, 'timestamp_ops', 1114],
-  [3127, 'timestamptz_ops', 1184],
-  [10041, 'timetz_ops', 1266],
-  [10065, 'uuid_ops', 2950],
-  ...MODULES.filter(({ order, oid }) => order !== 'none' && !isFixedOid(oid)).map(
-    ({ name, oid }, i) => [FIRST_CLASS_OF_MODULES + i, `${name}_ops`, oid] as const,
+  ...MODULES.flatMap(({ operatorClassOid: oid, name, type }) =>
+    oid === undefined ? [] : [[oid, `${name}_ops`, type.oid] as const],
   ),
 ];
 const CLASS_BY_TYPE = new Map(OPERATOR_CLASSES.map(([oid, , type]) => [type, oid]));

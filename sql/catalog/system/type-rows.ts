@@ -6,11 +6,10 @@ import {
   arrayOidOf,
   catalogNameOf,
   categoryOf,
-  isArrayType,
   isPreferredType,
-  typeOid,
-  withoutDomain,
-} from '../../types/sql-type.ts';
+  delimiterOf,
+} from '../../types/type-registry.ts';
+import { isArrayType, typeOid, withoutDomain } from '../../types/sql-type.ts';
 import { listedCasts } from '../../types/casts/casts.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { SYSTEM_COLLATIONS } from '../collations.ts';
@@ -19,7 +18,6 @@ import { OWNER } from './oids.ts';
 import { ownedColumnsOf } from './owned-columns.ts';
 import type { SystemRow } from './system-row.ts';
 import { DEFAULT_COLLATION, OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
-import { delimiterOf } from '../../types/modules/all-modules.ts';
 
 const CATALOG = 11;
 const BTREE = 403;

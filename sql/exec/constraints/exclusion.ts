@@ -25,7 +25,8 @@ import type { KeyDecoder } from '../../rowcodec/row-key.ts';
 import { comparatorFor, isComparable } from '../../types/compare.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { lowerBound, rangeOf, spanOf, upperBound } from '../../types/ranges/range.ts';
-import { categoryOf, representationOf } from '../../types/sql-type.ts';
+import { categoryOf } from '../../types/type-registry.ts';
+import { isIdentical } from '../../types/identity.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
 import type { Yielder } from '../operator.ts';
@@ -257,7 +258,7 @@ class Exclusion {
       return (
         x !== null &&
         y !== null &&
-        comparatorFor(isComparable(type) ? type : representationOf(type))(x, y) === 0
+        (isComparable(type) ? comparatorFor(type)(x, y) === 0 : isIdentical(x, y))
       );
     });
   }

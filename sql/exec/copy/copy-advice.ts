@@ -5,7 +5,7 @@
  */
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { isNumericCategory } from '../../types/sql-type.ts';
+import { isNumericCategory } from '../../types/type-registry.ts';
 import type { TextCopyFormat } from './copy-options.ts';
 import { fieldsOfLine } from './copy-reader.ts';
 

@@ -6,7 +6,7 @@
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { decodeBinary, encodeBinary } from '../../types/binary-format.ts';
+import { binaryDecoderFor, binaryEncoderFor } from '../../types/binary-format.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -29,7 +29,7 @@ const FIRST_BYTES = 1 << 16;
 
 export class BinaryCopyInput implements CopyInput {
   readonly #source: CopySource;
-  readonly #encoding: TextEncoding;
+  readonly #decoders: readonly ReturnType<typeof binaryDecoderFor>[];
   #buffer = Buffer.allocUnsafe(FIRST_BYTES);
   /** The unread bytes of `#buffer` are those from `#start` to `#end`. */
   #start = 0;
@@ -43,7 +43,7 @@ export class BinaryCopyInput implements CopyInput {
 
   constructor(source: CopySource, { encoding }: BinaryCopyFormat) {
     this.#source = source;
-    this.#encoding = encoding;
+    this.#decoders = source.columns.map(({ type }) => binaryDecoderFor(type, encoding));
   }
 
   push(chunk: Uint8Array): void {
@@ -131,10 +131,10 @@ export class BinaryCopyInput implements CopyInput {
       this.#line--;
       return undefined;
     }
-    const values = columns.map(({ name, type }, i): Datum => {
+    const values = columns.map(({ name }, i): Datum => {
       const field = fields[i] ?? null;
       this.#column = name;
-      return field === null ? null : decodeBinary(type, field, this.#encoding);
+      return field === null ? null : (this.#decoders[i]?.(field) ?? null);
     });
     this.#column = undefined;
     return { line: this.#line, values };
@@ -182,13 +182,13 @@ export class BinaryCopyInput implements CopyInput {
 
 /** Writes rows in the binary format. As in PostgreSQL, the file header is sent together with the first row. */
 export class BinaryCopyWriter implements CopyOutput {
-  readonly #types: readonly SqlType[];
+  readonly #encoders: readonly ReturnType<typeof binaryEncoderFor>[];
   readonly #encoding: TextEncoding;
   readonly #out = new ByteWriter(1024);
   #isBegun = false;
 
   constructor(types: readonly SqlType[], encoding: TextEncoding) {
-    this.#types = types;
+    this.#encoders = types.map(binaryEncoderFor);
     this.#encoding = encoding;
   }
 
@@ -198,16 +198,16 @@ export class BinaryCopyWriter implements CopyOutput {
 
   row(values: readonly Datum[]): Uint8Array {
     const out = this.#begin();
-    out.u8(this.#types.length >> 8);
-    out.u8(this.#types.length & 255);
-    this.#types.forEach((type, i) => {
+    out.u8(this.#encoders.length >> 8);
+    out.u8(this.#encoders.length & 255);
+    this.#encoders.forEach((encode, i) => {
       const value = values[i] ?? null;
       if (value === null) {
         out.u32(0xffffffff);
         return;
       }
       const start = out.beginSized();
-      encodeBinary(type, value, out, this.#encoding);
+      encode(value, out, this.#encoding);
       out.endSized(start);
     });
     return out.view();

@@ -6,8 +6,8 @@ import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import { isStringCategory } from '../../types/sql-type.ts';
-import { decodeText } from '../../types/text-format.ts';
+import { isStringCategory } from '../../types/type-registry.ts';
+import { decodeText, textDecoderFor } from '../../types/text-format.ts';
 import { warningForHeader } from './copy-advice.ts';
 import { CopyErrors } from './copy-errors.ts';
 import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
@@ -20,12 +20,14 @@ export class TextCopyInput implements CopyInput {
   readonly #format: TextCopyFormat;
   readonly #reader: CopyReader;
   readonly #errors: CopyErrors;
+  readonly #decoders: readonly ReturnType<typeof textDecoderFor>[];
 
   constructor(source: CopySource, format: TextCopyFormat) {
     const { table, columns } = source;
     const names = columns.map((column) => column.name);
     this.#source = source;
     this.#format = format;
+    this.#decoders = columns.map(({ type }) => textDecoderFor(type));
     this.#reader = new CopyReader(format, names);
     this.#errors = new CopyErrors(table, columns, format, this.#reader);
   }
@@ -94,7 +96,7 @@ export class TextCopyInput implements CopyInput {
       }
       if (field === null) return null;
       try {
-        return decodeText(column.type, field, this.#source.values);
+        return this.#decoders[i]?.(field, this.#source.values) ?? null;
       } catch (error) {
         if (!(error instanceof SqlError)) throw error;
         throw this.#errors.ofValue(error, record, column, field);

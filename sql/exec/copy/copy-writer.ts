@@ -3,7 +3,7 @@ import type { Datum } from '../../types/datum.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { encodeText } from '../../types/text-format.ts';
+import { textEncoderFor } from '../../types/text-format.ts';
 import { BYTE_ORDER_MARK } from './copy-lines.ts';
 import type { TextCopyFormat } from './copy-options.ts';
 import { escaped } from '../../types/text/escaping.ts';
@@ -40,6 +40,7 @@ export class TextCopyWriter implements CopyOutput {
    */
   readonly #isRecoded: boolean;
   readonly #line: CopyLineWriter;
+  readonly #encoders: readonly ReturnType<typeof textEncoderFor>[];
   #isFirst = true;
 
   constructor(
@@ -51,6 +52,7 @@ export class TextCopyWriter implements CopyOutput {
     this.#columns = columns;
     this.#format = format;
     this.#values = values;
+    this.#encoders = columns.types.map(textEncoderFor);
     this.#isRecoded = format.encoding !== clientEncoding;
     this.#line = copyLineWriter(format, columns.names);
   }
@@ -64,9 +66,9 @@ export class TextCopyWriter implements CopyOutput {
 
   row(values: readonly Datum[]): string | Uint8Array {
     const line = this.#line(
-      this.#columns.types.map((type, i) => {
+      this.#encoders.map((encode, i) => {
         const value = values[i] ?? null;
-        return value === null ? null : encodeText(type, value, this.#values);
+        return value === null ? null : encode(value, this.#values);
       }),
     );
     const isFirst = this.#isFirst;

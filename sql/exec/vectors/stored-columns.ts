@@ -7,7 +7,7 @@
  */
 import type { PackedRows } from '../../../src/base/packed-rows.ts';
 import { copyWords, viewOf } from '../../../src/base/words.ts';
-import { integerToDate } from '../../rowcodec/row-key.ts';
+import { integerToDate } from '../../types/modules/datetimes.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
 import { ColumnFinder } from '../../rowcodec/row-value.ts';
 import { DECIMAL_FLAG } from '../../rowcodec/row-value-write.ts';

@@ -43,8 +43,8 @@ import {
   TIMESTAMPTZ,
   TIMETZ,
   XID8,
-  displayName,
 } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateEntry, AggregateSteps, Transitions } from './aggregate-steps.ts';
 import { ARRAY_AGG_ARRAYS, ARRAY_AGG_VALUES } from './array-aggregate.ts';

@@ -13,7 +13,8 @@ import {
   multiplyInterval,
   subtractIntervals,
 } from '../../types/intervals/interval.ts';
-import { FLOAT8, INT8, INTERVAL, arrayOf } from '../../types/sql-type.ts';
+import { FLOAT8, INT8, INTERVAL } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import type { ResultOf, ValueOf } from '../signature.ts';

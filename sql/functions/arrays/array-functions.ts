@@ -15,7 +15,8 @@ import {
 import { comparatorFor } from '../../types/compare.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { INT4, TEXT, arrayOf, elementOf } from '../../types/sql-type.ts';
+import { INT4, TEXT, elementOf } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { concatenate, withElement } from './array-concatenation.ts';
 import type { EvalContext } from '../eval-context.ts';

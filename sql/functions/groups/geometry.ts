@@ -15,7 +15,8 @@ import {
 import * as shapes from '../../types/modules/shapes.ts';
 import { EPSILON, circleOf, distance, pointOf, pointsOf } from '../../types/modules/shapes.ts';
 import type { Point } from '../../types/modules/shapes.ts';
-import { BOOL, FLOAT8, INT4, categoryOf } from '../../types/sql-type.ts';
+import { BOOL, FLOAT8, INT4 } from '../../types/sql-type.ts';
+import { categoryOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';

@@ -14,7 +14,8 @@ import {
   upperBound,
 } from '../../types/ranges/range.ts';
 import type { Span } from '../../types/ranges/range.ts';
-import { BOOL, MULTIRANGES, TEXT, catalogNameOf, subtypeOf } from '../../types/sql-type.ts';
+import { BOOL, TEXT, subtypeOf } from '../../types/sql-type.ts';
+import { MULTIRANGES, catalogNameOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
 import { entry, setEntry, typedEntry } from '../function-entry.ts';

@@ -6,7 +6,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { EMPTY_ARRAY, listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { ArrayValue, Value } from '../../types/datum.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { quoted } from '../../types/json/jsonb-text.ts';

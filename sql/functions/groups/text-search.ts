@@ -25,7 +25,8 @@ import {
   weightOf,
 } from '../../types/search/tsvector.ts';
 import { must } from '../../../src/base/assert.ts';
-import { BOOL, CHAR, FLOAT4, INT4, TEXT, arrayOf, recordOf } from '../../types/sql-type.ts';
+import { BOOL, CHAR, FLOAT4, INT4, TEXT, recordOf } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import type { FunctionEntry, SetEntry } from '../function-entry.ts';
 import { entry, setEntry } from '../function-entry.ts';
 import { matchesVector } from '../search/matching.ts';

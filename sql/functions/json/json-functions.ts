@@ -6,7 +6,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { prettyJsonb } from '../../types/json/jsonb-text.ts';
 import type { WriteJsonb } from '../../types/json/jsonb-writer.ts';

@@ -3,7 +3,7 @@
  */
 import type { ArrayValue, Value } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { BOOL, INT4, JSONB, JSONPATH, JSON_TYPE, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -2,7 +2,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue } from '../../types/datum.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 
 export type PathStep = string | null;
 

@@ -8,7 +8,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { countElements, listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
 import {
   JSONB,

@@ -2,7 +2,7 @@
 import { listArray } from '../../types/arrays/array.ts';
 import type { Value } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 import { JSONB, JSON_TYPE, TEXT, recordOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { invalid, kindNameOf } from './json-functions.ts';

@@ -6,7 +6,7 @@ import { LAST_LEVEL } from '../../types/json/json-path.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import type { WriteJsonb } from '../../types/json/jsonb-writer.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
-import { displayName } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import { PathTime } from './path-times.ts';
 import type { StepCounter } from './step-counter.ts';
 

@@ -9,8 +9,6 @@ import {
   subtractDates,
   shiftTime,
   subtractTimestamps,
-} from '../../types/datetime/temporal.ts';
-import {
   isInfiniteTimestamp,
   microsOfDate,
   timestampOfDate,
@@ -63,8 +61,8 @@ import {
   UUID,
   XID,
   XID8,
-  arrayOf,
 } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { divisionByZero } from '../../errors/sql-error.ts';
 import {
@@ -95,7 +93,6 @@ import { latin1, textCastOf } from '../text/text-functions.ts';
 import { aclContains } from '../../types/modules/acl-item.ts';
 import { must } from '../../../src/base/assert.ts';
 import { MODULES } from '../../types/modules/all-modules.ts';
-import { typeOfModule } from '../../types/modules/type-module.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import type { InfixOperator, PrefixOperator } from './operator-entry.ts';
 import { infix, prefix, typedInfix } from './operator-entry.ts';
@@ -196,9 +193,8 @@ function defineComparisons(): void {
       aclContains(list, item),
     );
   }
-  for (const module of MODULES) {
-    if (module.order === 'none' || module.borrowsOperators === true) continue;
-    const type = typeOfModule(module);
+  for (const { type, order, borrowsOperators } of MODULES) {
+    if (type.name !== 'module' || order === 'none' || borrowsOperators === true) continue;
     comparisons<Value, Value>(type, type, comparatorFor(type));
   }
   defineDateComparisons();

@@ -5,8 +5,9 @@
 import { SqlError, notSupported, undefinedOperator } from '../../errors/sql-error.ts';
 import { findCast } from '../../types/casts/casts.ts';
 import type { Cast } from '../../types/casts/casts.ts';
-import { HSTORE_OID, hasTypeDefinition } from '../../types/enumeration.ts';
-import { BOOL, RECORD, TEXT, displayName, withoutDomain } from '../../types/sql-type.ts';
+import { HSTORE_OID } from '../../types/enumeration.ts';
+import { hasTypeDefinition, BOOL, RECORD, TEXT, withoutDomain } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from '../function-types.ts';
 import { resolveResultType } from '../polymorphic-types.ts';

@@ -1,6 +1,6 @@
 /** Converts text and JSON documents to tsvector values. */
 import { SqlError } from '../../errors/sql-error.ts';
-import type { JsonValue } from '../../types/json/json-value.ts';
+import type { JsonValue } from '../../types/json/json-document.ts';
 import { PLACES_MAX, VectorBuilder, placeOf } from '../../types/search/tsvector.ts';
 import type { Configuration } from './configurations.ts';
 import { lexemesIn } from './configurations.ts';

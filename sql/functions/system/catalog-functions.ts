@@ -26,9 +26,9 @@ import {
   REGROLE,
   REGTYPE,
   TEXT,
-  arrayOf,
   recordOf,
 } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { ObjectIdentity, PrivilegeHooks } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';

@@ -11,9 +11,9 @@ import {
   INT4,
   OID,
   TEXT,
-  arrayOf,
   recordOf,
 } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { CATALOG_REFERENCES } from './catalog-references.ts';

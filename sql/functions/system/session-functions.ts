@@ -27,14 +27,16 @@ import {
   UUID,
   VOID,
   XID8,
+  typeOid,
+} from '../../types/sql-type.ts';
+import {
   arrayOf,
   categoryOf,
   displayName,
   formatType,
   typeLength,
   typeOfOid,
-  typeOid,
-} from '../../types/sql-type.ts';
+} from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
 import { entry, typedEntry } from '../function-entry.ts';

@@ -4,7 +4,8 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { MAX_ELEMENTS, listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
-import { BOOL, TEXT, arrayOf } from '../../types/sql-type.ts';
+import { BOOL, TEXT } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { matchedGroups, splitByRegex, withoutGlobal } from './regex-functions.ts';

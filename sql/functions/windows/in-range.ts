@@ -16,16 +16,8 @@ import {
 } from '../../types/numeric/decimal.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
 import { addIntervals, negateInterval } from '../../types/intervals/interval.ts';
-import {
-  FLOAT8,
-  INT2,
-  INT4,
-  INT8,
-  INTERVAL,
-  NUMERIC,
-  displayName,
-  sameType,
-} from '../../types/sql-type.ts';
+import { FLOAT8, INT2, INT4, INT8, INTERVAL, NUMERIC, sameType } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import {
   addToTimestamp,

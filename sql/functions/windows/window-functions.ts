@@ -5,7 +5,8 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
-import { FLOAT8, INT4, INT8, displayName } from '../../types/sql-type.ts';
+import { FLOAT8, INT4, INT8 } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { Cast } from '../../types/casts/casts.ts';
 import type { Signature } from '../function-types.ts';

@@ -6,7 +6,7 @@ import { BUILD_COST, OUTPUT_COST, PAIR_COST, PROBE_COST } from '../../optimize/j
 import { SCATTERED_COST } from '../../optimize/access-path.ts';
 import { LOOKUP_COST } from '../../optimize/join-look-ups.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeLength } from '../../types/sql-type.ts';
+import { typeLength } from '../../types/type-registry.ts';
 
 /** The cost until the first row and until the last row, including all child nodes. */
 export interface Cost {

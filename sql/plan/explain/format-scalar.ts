@@ -3,7 +3,8 @@ import { unreachable } from '../../../src/base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
-import { formatType, isIntegerType } from '../../types/sql-type.ts';
+import { formatType } from '../../types/type-registry.ts';
+import { isIntegerType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 
 const LONG_LIST_SHOWN = 100;

@@ -24,9 +24,9 @@ import { resolveFunction } from '../../functions/scalar-functions.ts';
 import type { Cast } from '../../types/casts/casts.ts';
 import { findCast } from '../../types/casts/casts.ts';
 import type { Row } from '../../types/datum.ts';
-import { hasTypeDefinition } from '../../types/enumeration.ts';
+import { hasTypeDefinition, CITEXT, withoutDomain } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { CITEXT, typeOfOid, withoutDomain } from '../../types/sql-type.ts';
+import { typeOfOid } from '../../types/type-registry.ts';
 import type { Fragment } from './fragment.ts';
 
 export const FRAGMENT_FORMAT = 1;

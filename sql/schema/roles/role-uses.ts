@@ -3,9 +3,9 @@
  * These dependencies block DROP ROLE and fill `pg_shdepend`.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import { displayName, typeOfOid } from '../../types/sql-type.ts';
+import { displayName, typeOfOid } from '../../types/type-registry.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import { columnsByName } from '../../catalog/descriptors.ts';
+import { columnsByName, isOwnable } from '../../catalog/descriptors.ts';
 import { derivedSchemaOid } from '../../catalog/part-oids.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { allFunctions, signatureOf } from '../../catalog/system/function-rows.ts';
@@ -19,7 +19,6 @@ import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-des
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
 import { kindOf } from '../../catalog/table-kinds.ts';
-import { isOwnable } from '../../catalog/descriptors.ts';
 import { routineSignature } from '../../catalog/routines.ts';
 
 export interface RoleUse {

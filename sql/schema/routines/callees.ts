@@ -14,7 +14,8 @@ import { resolveResultType, resolveArgTypes } from '../../functions/polymorphic-
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { findCast } from '../../types/casts/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { UNKNOWN, catalogNameOf, displayName, typeOfOid, typeOid } from '../../types/sql-type.ts';
+import { UNKNOWN, typeOid } from '../../types/sql-type.ts';
+import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { routinesNamed } from './overloads.ts';
 import { areSameTypes } from './stored-routines.ts';

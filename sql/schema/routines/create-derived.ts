@@ -12,8 +12,13 @@ import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveBinary, resolveUnary } from '../../functions/operators/operators.ts';
-import type { CreateAggregate, CreateCast, CreateDerived } from '../../parser/ast/ast-derived.ts';
-import type { CreateOperator, DefinitionOption } from '../../parser/ast/ast-derived.ts';
+import type {
+  CreateAggregate,
+  CreateCast,
+  CreateDerived,
+  CreateOperator,
+  DefinitionOption,
+} from '../../parser/ast/ast-derived.ts';
 import { CAST_NAME } from '../../parser/ast/ast-derived.ts';
 import type { ParameterDefinition } from '../../parser/ast/ast-routine.ts';
 import type { TypeName } from '../../parser/ast/ast.ts';
@@ -21,7 +26,8 @@ import { parseExpression } from '../../parser/parse.ts';
 import { canCoerce } from '../../types/casts/casts.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { categoryOf, displayName, isStringCategory, withModifier } from '../../types/sql-type.ts';
+import { categoryOf, displayName, isStringCategory } from '../../types/type-registry.ts';
+import { withModifier } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { ownedByUser } from '../roles/owners.ts';

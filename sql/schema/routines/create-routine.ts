@@ -34,14 +34,12 @@ import type { SqlType } from '../../types/sql-type.ts';
 import {
   RECORD,
   VOID,
-  catalogNameOf,
-  displayName,
   isArrayType,
-  categoryOf,
   isUnknown,
   withModifier,
   withoutCollation,
 } from '../../types/sql-type.ts';
+import { catalogNameOf, displayName, categoryOf } from '../../types/type-registry.ts';
 import { withNamesInTxn } from '../names-in-txn.ts';
 import { ownedByUser } from '../roles/owners.ts';
 import type { SchemaEditor } from '../schema-change.ts';

@@ -8,7 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { FunctionName } from '../../parser/ast/ast-roles.ts';
 import type { RoutineWord } from '../../parser/ast/ast-routine.ts';
-import { displayName } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import { bindInTxn } from '../names-in-txn.ts';
 import type { SchemaEditor } from '../schema-change.ts';
 import { writtenName } from '../schema-names.ts';

@@ -19,7 +19,8 @@ import { programToRun } from '../../routines/programs.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { INT4, NAME, OID, TEXT, arrayOf } from '../../types/sql-type.ts';
+import { INT4, NAME, OID, TEXT } from '../../types/sql-type.ts';
+import { arrayOf } from '../../types/type-registry.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { bindCacheable, isBindingValid } from './cached-bindings.ts';
 

@@ -6,7 +6,8 @@
  */
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeOfOid, typeOid } from '../../types/sql-type.ts';
+import { typeOfOid } from '../../types/type-registry.ts';
+import { typeOid } from '../../types/sql-type.ts';
 import type { CacheMemory } from './cache-memory.ts';
 import { SizedCache } from './cache-memory.ts';
 import type { Plan } from '../../plan/statement-planner.ts';

@@ -3,7 +3,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { noParameter } from '../../parser/parse.ts';
 import { PlannedRunner } from '../run/planned-runner.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
-import { hasTypeDefinition } from '../../types/enumeration.ts';
+import { hasTypeDefinition } from '../../types/sql-type.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';

@@ -14,7 +14,8 @@ import {
   tooManyDimensions,
 } from './array.ts';
 import type { ArrayValue, Datum } from '../datum.ts';
-import { displayName, typeOfOid, typeOid } from '../sql-type.ts';
+import { displayName, typeOfOid } from '../type-registry.ts';
+import { typeOid } from '../sql-type.ts';
 import type { RecordField, SqlType } from '../sql-type.ts';
 
 const NULL_LENGTH = 0xffffffff;

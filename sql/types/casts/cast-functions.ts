@@ -28,14 +28,13 @@ import { integerOfSingleByte, singleByteOfInteger } from '../text/single-byte.ts
 import {
   NUMERIC,
   UNKNOWN,
-  categoryOf,
-  displayName,
   elementOf,
   fieldsOf,
   isArrayType,
   isIntegerType,
   withModifier,
 } from '../sql-type.ts';
+import { categoryOf, displayName, factsOf, delimiterOf } from '../type-registry.ts';
 import type { SqlType } from '../sql-type.ts';
 import {
   dateOfTimestamp,
@@ -47,11 +46,12 @@ import {
   timestamptzOfDate,
   timestamptzOfTimestamp,
 } from '../datetime/temporal.ts';
-import { decodeText, encodeText, fitCharacters, truncateName } from '../text-format.ts';
+import { textDecoderFor, textEncoderFor } from '../text-format.ts';
+import { truncateName } from '../modules/strings.ts';
 import { packTimetz, unpackTimetz } from '../datetime/time-tz.ts';
 import type { TimeZone } from '../zones/time-zone.ts';
 import { must } from '../../../src/base/assert.ts';
-import { delimiterOf, applyModuleModifier, moduleCast, moduleOf } from '../modules/all-modules.ts';
+import { moduleCast } from '../modules/all-modules.ts';
 import type { ModuleCast } from '../modules/type-module.ts';
 import { isSameLayout, migrateValue } from '../user-types.ts';
 import { multirangeOf, spansOf } from '../ranges/range.ts';
@@ -123,14 +123,8 @@ function readText(to: SqlType, isExplicit: boolean): CastFunction {
     const read = castFunction(UNKNOWN, elementOf(to), isExplicit);
     return (value, ctx) => decodeArray(value as string, (part) => read(part, ctx), delimiter);
   }
-  if (isExplicit && (to.name === 'varchar' || to.name === 'bpchar')) {
-    return (value) => fitCharacters(value as string, to, 'cut');
-  }
-  if (to.name === 'module') {
-    return (value, ctx) =>
-      applyModuleModifier(to, moduleOf(to).read(value as string, ctx), isExplicit);
-  }
-  return (value, ctx) => decodeText(to, value as string, ctx);
+  const decode = textDecoderFor(to, isExplicit);
+  return (value, ctx) => decode(value as string, ctx);
 }
 
 /**
@@ -145,37 +139,17 @@ function readIntervalText(to: SqlType): CastFunction {
 /** Returns the cast from a type to itself, which only applies the target's type modifier. */
 function modifierFunction(from: SqlType, to: SqlType, isExplicit: boolean): CastFunction {
   if (to.modifier < 0 || to.modifier === from.modifier) return IDENTITY;
-  switch (to.name) {
-    case 'varchar':
-    case 'bpchar':
-      return (value) => fitCharacters(value as string, to, isExplicit ? 'cut' : 'error');
-    case 'numeric':
-      return (value) => applyNumericModifier(value as Decimal, to.modifier);
-    case 'time':
-      return (value) => roundMicros(value as bigint, to.modifier);
-    case 'timetz':
-      return (value) => {
-        const { micros, offset } = unpackTimetz(value as bigint);
-        return packTimetz({ micros: roundMicros(micros, to.modifier), offset });
-      };
-    case 'timestamp':
-    case 'timestamptz':
-      return (value) => roundTimestamp(value as bigint, to.modifier);
-    case 'interval':
-      return (value) => applyIntervalModifier(value as Interval, to.modifier);
-    case 'module':
-      return (value) => applyModuleModifier(to, value, isExplicit);
-    default:
-      return IDENTITY;
-  }
+  const { modifier } = factsOf(to);
+  return modifier === undefined
+    ? IDENTITY
+    : (value) => modifier.fit(value, to.modifier, isExplicit);
 }
 
 function toStringType(from: SqlType, to: SqlType, isExplicit: boolean): CastFunction {
   const text = textOf(from, to);
   if (to.name === 'name') return (value, ctx) => truncateName(text(value, ctx) as string);
-  if (to.modifier < 0) return text;
-  const tooLong = isExplicit ? 'cut' : 'error';
-  return (value, ctx) => fitCharacters(text(value, ctx) as string, to, tooLong);
+  const fit = modifierFunction(UNKNOWN, to, isExplicit);
+  return fit === IDENTITY ? text : (value, ctx) => fit(text(value, ctx), ctx);
 }
 
 function textOf(from: SqlType, to: SqlType): CastFunction {
@@ -187,7 +161,7 @@ function textOf(from: SqlType, to: SqlType): CastFunction {
     return (value, ctx) =>
       value instanceof NamedOid ? value.name : ctx.objectNames.nameOf(from.oid, value as number);
   }
-  return (value, ctx) => encodeText(from, value, ctx);
+  return textEncoderFor(from);
 }
 
 function toNumber(from: SqlType, to: SqlType): CastFunction {
@@ -214,7 +188,7 @@ function toNumber(from: SqlType, to: SqlType): CastFunction {
  */
 function jsonCast(from: SqlType, to: SqlType): CastFunction {
   if (from.name === 'json') return (value) => parseJsonb(value as string);
-  if (to.name === 'json') return (value, ctx) => encodeText(from, value, ctx);
+  if (to.name === 'json') return textEncoderFor(from);
   const convert = to.name === 'bool' ? undefined : castFunction(NUMERIC, to, true);
   return (value, ctx) => {
     const node = JsonbNode.of(value);

@@ -8,28 +8,28 @@
  * UNKNOWN, the type of an untyped literal, casts implicitly to any type by parsing its text.
  */
 import { SqlError } from '../../errors/sql-error.ts';
-import { hasTypeDefinition } from '../enumeration.ts';
-import { IDENTITY, castFunction } from './cast-functions.ts';
-import type { CastFunction } from './cast-functions.ts';
 import {
+  hasTypeDefinition,
   REGCLASS,
   TEXT,
   UNKNOWN,
-  categoryOf,
   elementOf,
   fieldsOf,
-  formatType,
   hasFields,
   isArrayType,
-  isPreferredType,
-  containsObjectNames,
   sameType,
   withModifier,
   withoutDomain,
+  REGOPER,
+  REGOPERATOR,
+  REGPROC,
+  REGPROCEDURE,
 } from '../sql-type.ts';
+import { IDENTITY, castFunction } from './cast-functions.ts';
+import type { CastFunction } from './cast-functions.ts';
+import { categoryOf, formatType, isPreferredType } from '../type-registry.ts';
 import type { SqlType, TypeName } from '../sql-type.ts';
 import { moduleCast, moduleOf } from '../modules/all-modules.ts';
-import { REGOPER, REGOPERATOR, REGPROC, REGPROCEDURE } from '../sql-type.ts';
 import { isSameShape, mixedType } from '../records/mixed-records.ts';
 
 export type CastContext = 'implicit' | 'assignment' | 'explicit';
@@ -304,17 +304,10 @@ function isImmutableCast(from: SqlType, to: SqlType): boolean {
   }
   const readsText = categoryOf(from) === 'S' || from.name === UNKNOWN.name;
   const writesText = categoryOf(to) === 'S';
-  if (readsText && to.name === 'module') return moduleOf(to).dependsOnSettings !== true;
-  if (writesText && from.name === 'module') return moduleOf(from).dependsOnSettings !== true;
-  // Enum labels can be renamed, so these casts are not immutable. A literal is the exception: it keeps its enum value
-  // after a rename.
-  if (from.name === 'enum' && writesText) return false;
-  if (to.name === 'enum' && from.name !== UNKNOWN.name) return false;
-  if (readsText && containsObjectNames(to)) return false;
-  if (readsText && (categoryOf(to) === 'D' || categoryOf(to) === 'T')) return false;
-  if (writesText && (categoryOf(from) === 'D' || categoryOf(from) === 'T')) return false;
-  if (writesText && from.name === 'bytea') return false;
-  if (writesText && (from.name === 'float4' || from.name === 'float8')) return false;
+  // Enum labels can be renamed, but a literal keeps its enum value after a rename.
+  if (to.name === 'enum' && from.name === UNKNOWN.name) return true;
+  if (readsText) return (moduleOf(to).dependsOnSession ?? 'output') === 'output';
+  if (writesText) return (moduleOf(from).dependsOnSession ?? 'input') === 'input';
   return !from.name.endsWith('tz') && !to.name.endsWith('tz');
 }
 

@@ -3,6 +3,7 @@
  * input, serves the `json` functions, and is the input for building `jsonb`. The parser uses an explicit stack, so deep
  * nesting causes an SQL error and never a stack overflow.
  */
+import type { Datum } from '../datum.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -13,6 +14,22 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 export const MAX_JSON_DEPTH = 1000;
 
 export type JsonKind = 'null' | 'false' | 'true' | 'number' | 'string' | 'array' | 'object';
+
+/** The common read interface of `json` and `jsonb` values. */
+export interface JsonValue {
+  readonly kind: JsonKind;
+  /** Number of elements of an array, or of pairs of an object. */
+  readonly count: number;
+  /** This value as a datum of the document's type (`json` or `jsonb`). */
+  readonly datum: Datum;
+  /** The text that `->>` returns: a string has no quotes, and JSON null is SQL NULL. */
+  readonly shown: string | null;
+  find(key: string): JsonValue | undefined;
+  /** Returns the array element at index `i`. A negative index counts from the end. */
+  findElement(i: number): JsonValue | undefined;
+  elements(): Iterable<JsonValue>;
+  entries(): Iterable<readonly [string, JsonValue]>;
+}
 
 const KINDS: readonly JsonKind[] = ['null', 'false', 'true', 'number', 'string', 'array', 'object'];
 const [NULL, FALSE, TRUE, NUMBER, STRING, ARRAY, OBJECT] = [0, 1, 2, 3, 4, 5, 6] as const;

@@ -1,26 +1,11 @@
 /**
- * A common read interface for `json` and `jsonb` values, so that one implementation of a function serves both types.
+ * Reads `json` and `jsonb` values as a `JsonValue`, so that one implementation of a function serves both types.
  */
 import type { Datum } from '../datum.ts';
 import type { SqlType } from '../sql-type.ts';
-import type { JsonDocument, JsonKind } from './json-document.ts';
+import type { JsonDocument, JsonKind, JsonValue } from './json-document.ts';
 import { parseJson } from './json-document.ts';
 import { JsonbNode } from './jsonb-node.ts';
-
-export interface JsonValue {
-  readonly kind: JsonKind;
-  /** Number of elements of an array, or of pairs of an object. */
-  readonly count: number;
-  /** This value as a datum of the document's type (`json` or `jsonb`). */
-  readonly datum: Datum;
-  /** The text that `->>` returns: a string has no quotes, and JSON null is SQL NULL. */
-  readonly shown: string | null;
-  find(key: string): JsonValue | undefined;
-  /** Returns the array element at index `i`. A negative index counts from the end. */
-  findElement(i: number): JsonValue | undefined;
-  elements(): Iterable<JsonValue>;
-  entries(): Iterable<readonly [string, JsonValue]>;
-}
 
 /** A value inside a `json` text. */
 class JsonTextValue implements JsonValue {

@@ -23,9 +23,8 @@ import { ByteDecodeError, utf8Text, asBuffer } from '../../../src/base/bytes.ts'
 import type { Datum } from '../datum.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';
-import type { JsonKind } from './json-document.ts';
+import type { JsonKind, JsonValue } from './json-document.ts';
 import { plainNumber } from './json-number.ts';
-import type { JsonValue } from './json-value.ts';
 import { formatJsonb } from './jsonb-text.ts';
 
 export const JSONB_KINDS: readonly JsonKind[] = [

@@ -7,7 +7,9 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { trimSpace } from '../text/characters.ts';
 import type { ArrayValue } from '../datum.ts';
 import type { ObjectNames } from '../format-context.ts';
-import { REGROLE } from '../sql-type.ts';
+import { ACLITEM, REGROLE } from '../sql-type.ts';
+import { STRING_FORMATS } from './type-module.ts';
+import type { TypeModule } from './type-module.ts';
 
 /** The privilege letters, in display order. */
 export const ACL_LETTERS = 'arwdDxtXUCTcsA';
@@ -55,7 +57,7 @@ export function parseAclItem(text: string): NamedAclItem {
 }
 
 /** Parses an `aclitem` and returns its canonical text. Throws 42704 if it names a role that does not exist. */
-export function decodeAclItem(text: string, names: ObjectNames): string {
+function decodeAclItem(text: string, names: ObjectNames): string {
   const item = parseAclItem(text);
   for (const role of [item.grantee, item.grantor]) {
     if (role !== '') names.oidOf(REGROLE.oid, `"${role.replaceAll('"', '""')}"`);
@@ -93,3 +95,14 @@ function unquoted(name: string): string {
 function malformed(message: string): SqlError {
   return new SqlError(SQLSTATE.INVALID_TEXT_REPRESENTATION, message);
 }
+
+export const ACLITEM_TYPE: TypeModule<string> = {
+  ...STRING_FORMATS,
+  type: ACLITEM,
+  arrayOid: 1034,
+  name: 'aclitem',
+  category: 'U',
+  length: 12,
+  dependsOnSession: 'input',
+  read: (text, ctx) => decodeAclItem(text, ctx.objectNames),
+};

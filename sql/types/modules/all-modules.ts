@@ -1,6 +1,5 @@
-/** The registry of built-in types that are implemented as type modules (see type-module.ts). */
+/** The list of all scalar types, each defined by a type module (see type-module.ts). */
 import { must } from '../../../src/base/assert.ts';
-import type { Datum } from '../datum.ts';
 import type { SqlType } from '../sql-type.ts';
 import { NETWORK_TYPES } from './inet.ts';
 import { MAC_ADDRESS_TYPES } from './mac-address.ts';
@@ -13,9 +12,35 @@ import { XML_TYPE } from './xml.ts';
 import { TEXT_SEARCH_TYPES } from './text-search.ts';
 import { HSTORE_TYPE } from './hstore.ts';
 import { REFCURSOR_TYPE } from './refcursor.ts';
+import { ACLITEM_TYPE } from './acl-item.ts';
+import { BOOL_TYPE } from './boolean.ts';
+import { BYTEA_TYPE } from './bytea.ts';
+import { DATETIME_TYPES } from './datetimes.ts';
+import { ENUM_TYPE } from './enums.ts';
+import { FLOAT_TYPES } from './floats.ts';
+import { INTEGER_TYPES } from './integers.ts';
+import { JSON_TYPES } from './json-types.ts';
+import { NUMERIC_TYPE } from './numeric.ts';
+import { OID_ALIAS_TYPES } from './oid-aliases.ts';
+import { OPAQUE_TYPES } from './opaque.ts';
+import { SINGLE_BYTE_TYPE, STRING_TYPES } from './strings.ts';
+import { UUID_TYPE } from './uuid.ts';
+import { XID8_TYPE } from './xid8.ts';
 
-// prettier-ignore
 export const MODULES: readonly TypeModule[] = [
+  BOOL_TYPE,
+  BYTEA_TYPE,
+  SINGLE_BYTE_TYPE,
+  ...INTEGER_TYPES,
+  ...FLOAT_TYPES,
+  NUMERIC_TYPE,
+  ...STRING_TYPES,
+  ...DATETIME_TYPES,
+  UUID_TYPE,
+  ...JSON_TYPES,
+  ...OID_ALIAS_TYPES,
+  ACLITEM_TYPE,
+  XID8_TYPE,
   ...NETWORK_TYPES,
   ...TEXT_SEARCH_TYPES,
   ...MAC_ADDRESS_TYPES,
@@ -26,20 +51,23 @@ export const MODULES: readonly TypeModule[] = [
   ...GEOMETRIC_TYPES,
   ...POSITION_TYPES,
   HSTORE_TYPE,
+  ...OPAQUE_TYPES,
 ];
 
-const BY_OID = new Map(MODULES.map((module) => [module.oid, module]));
+const BY_OID = new Map(MODULES.map((module) => [module.type.oid, module]));
 
 const CASTS = new Map(
   MODULES.flatMap(({ casts = [] }) => casts.map((cast) => [`${cast.from} ${cast.to}`, cast])),
 );
 
-/** Returns the module that implements a type. The type's `name` must be 'module'. */
-export function moduleOf({ oid }: SqlType): TypeModule {
-  return must(BY_OID.get(oid), 'the type is not defined by a type module');
+/** Returns the module of a scalar type. Code that handles many values of one type should call it only once. */
+export function moduleOf(type: SqlType): TypeModule {
+  return (
+    BY_OID.get(type.oid) ?? must(type.name === 'enum' ? ENUM_TYPE : undefined, 'not a scalar type')
+  );
 }
 
-/** Returns the cast that a type module declares between two types, or undefined if none does. */
+/** Returns the cast that a module declares, if any. The casts between types with a `TypeName` are in casts.ts. */
 export function moduleCast(from: SqlType, to: SqlType): ModuleCast | undefined {
   if (from.name !== 'module' && to.name !== 'module') return undefined;
   return CASTS.get(`${nameOf(from)} ${nameOf(to)}`);
@@ -48,15 +76,4 @@ export function moduleCast(from: SqlType, to: SqlType): ModuleCast | undefined {
 function nameOf(type: SqlType): string {
   if (type.name === 'array') return `_${nameOf(must(type.element))}`;
   return (type.name === 'module' ? moduleOf(type) : type).name;
-}
-
-/** Returns the delimiter between elements of this type in an array literal. */
-export function delimiterOf(element: SqlType): string {
-  return (element.name === 'module' ? moduleOf(element).delimiter : undefined) ?? ',';
-}
-
-export function applyModuleModifier(type: SqlType, datum: Datum, isExplicit: boolean): Datum {
-  const { modifier } = moduleOf(type);
-  if (type.modifier < 0 || modifier === undefined) return datum;
-  return modifier.fit(datum, type.modifier, isExplicit);
 }

@@ -2,7 +2,7 @@
 import { SqlError, outOfRange } from '../../errors/sql-error.ts';
 import type { BinaryInput } from '../binary-input.ts';
 import type { Datum } from '../datum.ts';
-import { typeOfModule } from './type-module.ts';
+import { moduleType, onlyNumber } from './type-module.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
 
 const LENGTH_MAX = 83_886_080;
@@ -43,8 +43,8 @@ function receive(input: BinaryInput): string {
   return read(`x${input.bytes(Math.ceil(length / 8)).toString('hex')}`).slice(0, length);
 }
 
-function checkLength(name: string, length: number): void {
-  if (length >= 1 && length <= LENGTH_MAX) return;
+function checkLength(name: string, length: number): number {
+  if (length >= 1 && length <= LENGTH_MAX) return length;
   const limit = length < 1 ? 'must be at least 1' : `cannot exceed ${LENGTH_MAX}`;
   throw new SqlError('22023', `length for type ${name} ${limit}`);
 }
@@ -64,8 +64,9 @@ function integerCasts(name: string, shown: string, width: number): ModuleCast[] 
 }
 
 const FIXED: TypeModule<string> = {
-  oid: 1560,
+  type: moduleType(1560),
   arrayOid: 1561,
+  operatorClassOid: 10106,
   name: 'bit',
   category: 'V',
   representation: 'text',
@@ -80,7 +81,9 @@ const FIXED: TypeModule<string> = {
     writer.raw(Buffer.from(hex.padStart(length / 4, '0'), 'hex'));
   },
   modifier: {
-    check: (length) => checkLength('bit', length),
+    parse: (numbers) => checkLength('bit', onlyNumber(numbers)),
+    format: (length) => `bit(${length})`,
+    unmodifiedName: '"bit"',
     fit(bits, length, isExplicit) {
       if (isExplicit || bits.length === length) return bits.slice(0, length).padEnd(length, '0');
       const message = `bit string length ${bits.length} does not match type bit(${length})`;
@@ -92,13 +95,15 @@ const FIXED: TypeModule<string> = {
 
 const VARYING: TypeModule<string> = {
   ...FIXED,
-  oid: 1562,
+  type: moduleType(1562),
   arrayOid: 1563,
+  operatorClassOid: 10107,
   name: 'varbit',
   display: 'bit varying',
   isPreferred: true,
   modifier: {
-    check: (length) => checkLength('varbit', length),
+    parse: (numbers) => checkLength('varbit', onlyNumber(numbers)),
+    format: (length) => `bit varying(${length})`,
     fit(bits, length, isExplicit) {
       if (isExplicit || bits.length <= length) return bits.slice(0, length);
       throw new SqlError('22001', `bit string too long for type bit varying(${length})`);
@@ -111,5 +116,5 @@ const VARYING: TypeModule<string> = {
 };
 
 export const BIT_TYPES = [FIXED, VARYING];
-export const BIT = typeOfModule(FIXED);
-export const VARBIT = typeOfModule(VARYING);
+export const BIT = FIXED.type;
+export const VARBIT = VARYING.type;

@@ -9,7 +9,7 @@ import { formatFloat8 } from '../numeric/float-format.ts';
 import type { FormatContext } from '../format-context.ts';
 import * as shapes from './shapes.ts';
 import type { Point } from './shapes.ts';
-import { typeOfModule } from './type-module.ts';
+import { moduleType } from './type-module.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
 
 const NUMBERS = /[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/gi;
@@ -134,7 +134,7 @@ function shape(
   own: Pick<Shape, 'read' | 'print'> & Partial<Shape>,
 ): Shape {
   return {
-    oid,
+    type: moduleType(oid),
     arrayOid,
     name,
     length,
@@ -204,10 +204,10 @@ const SHAPES = {
 };
 
 export const GEOMETRIC_TYPES = Object.values(SHAPES);
-export const POINT = typeOfModule(SHAPES.point);
-export const LSEG = typeOfModule(SHAPES.lseg);
-export const PATH = typeOfModule(SHAPES.path);
-export const BOX = typeOfModule(SHAPES.box);
-export const POLYGON = typeOfModule(SHAPES.polygon);
-export const LINE = typeOfModule(SHAPES.line);
-export const CIRCLE = typeOfModule(SHAPES.circle);
+export const POINT = SHAPES.point.type;
+export const LSEG = SHAPES.lseg.type;
+export const PATH = SHAPES.path.type;
+export const BOX = SHAPES.box.type;
+export const POLYGON = SHAPES.polygon.type;
+export const LINE = SHAPES.line.type;
+export const CIRCLE = SHAPES.circle.type;

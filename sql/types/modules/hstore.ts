@@ -8,7 +8,7 @@ import type { ArrayValue, Datum } from '../datum.ts';
 import { ENUM_ARRAY_OID_OFFSET, HSTORE_OID } from '../enumeration.ts';
 import { parseJsonb } from '../json/jsonb-writer.ts';
 import type { SqlType } from '../sql-type.ts';
-import { typeOfModule } from './type-module.ts';
+import { moduleType } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
 import { backslashEscaped, escaped } from '../text/escaping.ts';
 
@@ -130,7 +130,7 @@ function receive(input: BinaryInput): string {
 }
 
 export const HSTORE_TYPE: TypeModule<string> = {
-  oid: HSTORE_OID,
+  type: moduleType(HSTORE_OID),
   arrayOid: ENUM_ARRAY_OID_OFFSET + HSTORE_OID,
   name: 'hstore',
   category: 'U',
@@ -165,6 +165,6 @@ export const HSTORE_TYPE: TypeModule<string> = {
 
 /** The `hstore` type in function signatures. For a column or a type name, the schema comes from the catalog instead. */
 export const HSTORE: SqlType<string> = {
-  ...typeOfModule(HSTORE_TYPE),
+  ...HSTORE_TYPE.type,
   enumeration: { schema: 'public', name: 'hstore', labels: [] },
 };

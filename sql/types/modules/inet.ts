@@ -7,7 +7,7 @@ import type { BinaryInput } from '../binary-input.ts';
 import type { Datum } from '../datum.ts';
 import { formatHost, hostMask, networkOf, parseIp } from './ip-address.ts';
 import type { IpAddress } from './ip-address.ts';
-import { typeOfModule } from './type-module.ts';
+import { moduleType } from './type-module.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
 
 /** Address family codes of the binary wire format, by address width. */
@@ -79,7 +79,7 @@ function receive(name: string, input: BinaryInput): Uint8Array {
   return packIp(ip);
 }
 
-function common(name: string): Omit<TypeModule<Uint8Array>, 'oid' | 'arrayOid' | 'print'> {
+function common(name: string): Omit<TypeModule<Uint8Array>, 'type' | 'print'> {
   return {
     name,
     category: 'I',
@@ -97,8 +97,9 @@ function common(name: string): Omit<TypeModule<Uint8Array>, 'oid' | 'arrayOid' |
 
 const INET_MODULE: TypeModule<Uint8Array> = {
   ...common('inet'),
-  oid: 869,
+  type: moduleType(869),
   arrayOid: 1041,
+  operatorClassOid: 10100,
   isPreferred: true,
   print(datum) {
     const ip = unpackIp(datum);
@@ -111,8 +112,9 @@ const INET_MODULE: TypeModule<Uint8Array> = {
 
 const CIDR_MODULE: TypeModule<Uint8Array> = {
   ...common('cidr'),
-  oid: 650,
+  type: moduleType(650),
   arrayOid: 651,
+  operatorClassOid: 10101,
   borrowsOperators: true,
   print: formatWithLength,
   casts: [
@@ -127,5 +129,5 @@ const CIDR_MODULE: TypeModule<Uint8Array> = {
 };
 
 export const NETWORK_TYPES = [INET_MODULE, CIDR_MODULE];
-export const INET = typeOfModule(INET_MODULE);
-export const CIDR = typeOfModule(CIDR_MODULE);
+export const INET = INET_MODULE.type;
+export const CIDR = CIDR_MODULE.type;

@@ -2,7 +2,7 @@
 import { SqlError, invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { trimSpace } from '../text/characters.ts';
 import type { Datum } from '../datum.ts';
-import { typeOfModule } from './type-module.ts';
+import { moduleType } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
 
 const SINGLE_OCTETS = /^[0-9a-f]+([:-])[0-9a-f]+(\1[0-9a-f]+){4}$/i;
@@ -49,8 +49,9 @@ function narrowed(datum: Datum): Uint8Array {
 }
 
 const SIX: TypeModule<Uint8Array> = {
-  oid: 829,
+  type: moduleType(829),
   arrayOid: 1040,
+  operatorClassOid: 10104,
   name: 'macaddr',
   category: 'U',
   length: 6,
@@ -64,10 +65,12 @@ const SIX: TypeModule<Uint8Array> = {
 
 const EIGHT: TypeModule<Uint8Array> = {
   ...SIX,
-  oid: 774,
+  type: moduleType(774),
   arrayOid: 775,
+  operatorClassOid: 10105,
   name: 'macaddr8',
   length: 8,
+  alignment: 'i',
   read: readEight,
   receive: (input) => widened(input.bytes(input.remaining === 6 ? 6 : 8)),
   casts: [
@@ -77,5 +80,5 @@ const EIGHT: TypeModule<Uint8Array> = {
 };
 
 export const MAC_ADDRESS_TYPES = [SIX, EIGHT];
-export const MACADDR = typeOfModule(SIX);
-export const MACADDR8 = typeOfModule(EIGHT);
+export const MACADDR = SIX.type;
+export const MACADDR8 = EIGHT.type;

@@ -3,7 +3,7 @@ import { SqlError, invalidTextRepresentation, outOfRange } from '../../errors/sq
 import type { Datum } from '../datum.ts';
 import { decimalToBigint, exactProduct, makeDecimal } from '../numeric/decimal.ts';
 import type { Decimal } from '../numeric/decimal.ts';
-import { sendInt8, typeOfModule } from './type-module.ts';
+import { sendInt8, moduleType } from './type-module.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
 
 const START = /^\s*(?:\$\s*)?(?:([-+(])\s*)?(?:\$\s*)?([\d,]*)(?:\.([\d,]*))?/;
@@ -48,8 +48,9 @@ function assignment(from: string, to: string, convert: (datum: Datum) => Datum):
 }
 
 export const MONEY_TYPE: TypeModule<bigint> = {
-  oid: 790,
+  type: moduleType(790),
   arrayOid: 791,
+  operatorClassOid: 10108,
   name: 'money',
   category: 'N',
   length: 8,
@@ -67,4 +68,4 @@ export const MONEY_TYPE: TypeModule<bigint> = {
   ],
 };
 
-export const MONEY = typeOfModule(MONEY_TYPE);
+export const MONEY = MONEY_TYPE.type;

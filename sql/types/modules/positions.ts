@@ -3,15 +3,16 @@
  * can store them in columns. A `pg_lsn` refers to nothing in Quorate. For the `ctid` of rows, see ctid-numbers.ts.
  */
 import { invalidTextRepresentation } from '../../errors/sql-error.ts';
-import { sendInt8, typeOfModule } from './type-module.ts';
+import { sendInt8, moduleType } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
 
 /** A `pg_lsn` is unsigned. Its datum is the value minus this bias, so that it sorts correctly as a signed int8. */
 export const LSN_BIAS = 2n ** 63n;
 
 const LSN: TypeModule<bigint> = {
-  oid: 3220,
+  type: moduleType(3220),
   arrayOid: 3221,
+  operatorClassOid: 10109,
   name: 'pg_lsn',
   category: 'U',
   length: 8,
@@ -32,8 +33,9 @@ const LSN: TypeModule<bigint> = {
 
 /** A `tid` datum is its binary wire format: a four-byte block number and a two-byte offset. */
 const TID_MODULE: TypeModule<Uint8Array> = {
-  oid: 27,
+  type: moduleType(27),
   arrayOid: 1010,
+  operatorClassOid: 10110,
   name: 'tid',
   category: 'U',
   length: 6,
@@ -67,5 +69,5 @@ export function formatTid(tid: Uint8Array): string {
 }
 
 export const POSITION_TYPES = [LSN, TID_MODULE];
-export const TID = typeOfModule(TID_MODULE);
-export const PG_LSN = typeOfModule(LSN);
+export const TID = TID_MODULE.type;
+export const PG_LSN = LSN.type;

@@ -1,15 +1,14 @@
 /** The `refcursor` type: the name of a cursor, as passed to and from routines. */
+import { STRING_FORMATS, moduleType } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
 
 export const REFCURSOR_TYPE: TypeModule<string> = {
-  oid: 1790,
+  ...STRING_FORMATS,
+  type: moduleType(1790),
   arrayOid: 2201,
   name: 'refcursor',
   category: 'U',
-  representation: 'text',
   order: 'none',
-  read: (text) => text,
-  print: (datum) => datum,
-  receive: (input) => input.text(),
-  send: (datum, writer, encode) => writer.raw(encode(datum)),
 };
+
+export const REFCURSOR = REFCURSOR_TYPE.type;

@@ -27,10 +27,8 @@ import {
   parseVector,
   vectorSortKey,
 } from '../search/tsvector.ts';
-import type { TypeModule } from './type-module.ts';
-import { typeOfModule } from './type-module.ts';
-
-type Encode = (text: string) => Uint8Array;
+import type { Encode, TypeModule } from './type-module.ts';
+import { moduleType } from './type-module.ts';
 
 function malformed(type: string): SqlError {
   return new SqlError('22P03', `invalid binary representation of ${type}`);
@@ -43,8 +41,9 @@ function receiveWord(input: BinaryInput, type: string): string {
 }
 
 const VECTOR: TypeModule<Uint8Array> = {
-  oid: 3614,
+  type: moduleType(3614),
   arrayOid: 3643,
+  operatorClassOid: 10102,
   name: 'tsvector',
   category: 'U',
   representation: 'bytea',
@@ -110,8 +109,9 @@ function receiveQuery(input: BinaryInput, depth: number): Query {
 }
 
 const QUERY: TypeModule<string> = {
-  oid: 3615,
+  type: moduleType(3615),
   arrayOid: 3645,
+  operatorClassOid: 10103,
   name: 'tsquery',
   category: 'U',
   representation: 'text',
@@ -131,6 +131,6 @@ const QUERY: TypeModule<string> = {
   },
 };
 
-export const TSVECTOR = typeOfModule(VECTOR);
-export const TSQUERY = typeOfModule(QUERY);
+export const TSVECTOR = VECTOR.type;
+export const TSQUERY = QUERY.type;
 export const TEXT_SEARCH_TYPES: readonly TypeModule[] = [VECTOR, QUERY];

@@ -1,6 +1,6 @@
 /** The `xml` type. A datum is the original text, which must be well-formed XML content. */
 import { SqlError } from '../../errors/sql-error.ts';
-import { typeOfModule } from './type-module.ts';
+import { moduleType } from './type-module.ts';
 import type { ModuleCast, TypeModule } from './type-module.ts';
 import { xmlDeclarationOf, xmlProblemOf } from './xml-syntax.ts';
 
@@ -29,7 +29,7 @@ function print(text: string): string {
 }
 
 export const XML_TYPE: TypeModule<string> = {
-  oid: 142,
+  type: moduleType(142),
   arrayOid: 143,
   name: 'xml',
   category: 'U',
@@ -44,4 +44,4 @@ export const XML_TYPE: TypeModule<string> = {
   }),
 };
 
-export const XML = typeOfModule(XML_TYPE);
+export const XML = XML_TYPE.type;

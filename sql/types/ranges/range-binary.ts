@@ -5,6 +5,7 @@
 import type { ByteWriter } from '../../../src/base/bytes.ts';
 import { BinaryInput } from '../binary-input.ts';
 import type { Datum } from '../datum.ts';
+import { UTF8 } from '../text/encoding.ts';
 import type { SqlType } from '../sql-type.ts';
 import { BoundOrder, lowerBound, multirangeOf, rangeOf, spansOf, upperBound } from './range.ts';
 import type { Span } from './range.ts';
@@ -44,7 +45,7 @@ export function decodeBinaryRange(
 ): Datum {
   const order = new BoundOrder(type);
   const readSpan = (part: Buffer): Span | undefined => {
-    const input = new BinaryInput(part, String);
+    const input = new BinaryInput(part, UTF8);
     const flags = input.u8();
     const has = (flag: number): boolean => (flags & flag) !== 0;
     const valueUnless = (flag: number): Datum =>
@@ -55,7 +56,7 @@ export function decodeBinaryRange(
     return has(FLAG.empty) ? undefined : order.span(lower, upper);
   };
   if (type.name === 'range') return rangeOf(readSpan(bytes));
-  const input = new BinaryInput(bytes, String);
+  const input = new BinaryInput(bytes, UTF8);
   const spans: Span[] = [];
   for (let left = input.i32() >>> 0; left > 0; left--) {
     const span = readSpan(input.bytes(input.i32()));

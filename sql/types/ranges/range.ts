@@ -11,7 +11,8 @@ import { listArray } from '../arrays/array.ts';
 import { comparatorFor } from '../compare.ts';
 import type { Comparator } from '../compare.ts';
 import type { ArrayValue, Datum } from '../datum.ts';
-import { boundTypeOf, displayName } from '../sql-type.ts';
+import { boundTypeOf } from '../sql-type.ts';
+import { displayName } from '../type-registry.ts';
 import type { SqlType } from '../sql-type.ts';
 import { addDays } from '../datetime/temporal.ts';
 

@@ -8,7 +8,8 @@ import { must } from '../../../src/base/assert.ts';
 import { listArray } from '../arrays/array.ts';
 import type { ArrayValue, Datum } from '../datum.ts';
 import type { SqlType } from '../sql-type.ts';
-import { RECORD, arrayOf } from '../sql-type.ts';
+import { RECORD } from '../sql-type.ts';
+import { arrayOf } from '../type-registry.ts';
 
 /** Returns whether the type is `record` or `record[]`, as opposed to a named composite type. */
 export function isAnonymous(type: SqlType): boolean {

@@ -11,7 +11,7 @@ import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8 } from '../../../sql/types/text/encoding.ts';
 import type { Notification } from '../../../sql/session/session-api.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
-import { typeLength } from '../../../sql/types/sql-type.ts';
+import { typeLength } from '../../../sql/types/type-registry.ts';
 
 /** The properties of a result column that RowDescription reports. */
 export interface ColumnDescription {

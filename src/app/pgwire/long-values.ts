@@ -7,7 +7,8 @@ import { inParts } from '../../base/work.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import { writeArrayElements, writeArrayHeader } from '../../../sql/types/arrays/array-binary.ts';
 import { encodeElements } from '../../../sql/types/arrays/array-text.ts';
-import { JSONB_VERSION, encodeBinary } from '../../../sql/types/binary-format.ts';
+import { JSONB_VERSION } from '../../../sql/types/modules/json-types.ts';
+import { encodeBinary } from '../../../sql/types/binary-format.ts';
 import type { ArrayValue, Datum } from '../../../sql/types/datum.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import type { FormatContext } from '../../../sql/types/format-context.ts';
@@ -16,7 +17,7 @@ import { jsonbTextParts } from '../../../sql/types/json/jsonb-text.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { elementOf } from '../../../sql/types/sql-type.ts';
 import { encodeText } from '../../../sql/types/text-format.ts';
-import { delimiterOf } from '../../../sql/types/modules/all-modules.ts';
+import { delimiterOf } from '../../../sql/types/type-registry.ts';
 
 export interface ValueForm {
   readonly type: SqlType;

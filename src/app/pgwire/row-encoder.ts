@@ -4,12 +4,12 @@
  */
 import { ByteWriter } from '../../base/bytes.ts';
 import type { Work } from '../../base/work.ts';
-import { encodeBinary } from '../../../sql/types/binary-format.ts';
+import { binaryEncoderFor } from '../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import type { FormatContext } from '../../../sql/types/format-context.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
-import { encodeText } from '../../../sql/types/text-format.ts';
+import { isPlainString, textEncoderFor } from '../../../sql/types/text-format.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import { formatOf } from './backend-encoder.ts';
 import type { Pieces, ValueForm } from './long-values.ts';
@@ -99,18 +99,8 @@ const encoders = [new WeakMap<Columns, RowEncoder>(), new WeakMap<Columns, RowEn
 const scratch = new ByteWriter(1024);
 
 function writerFor(type: SqlType, isBinary: boolean, ctx: FormatContext): WriteValue {
-  switch (type.name) {
-    case 'text':
-    case 'varchar':
-    case 'bpchar':
-    case 'citext':
-    case 'name':
-    case 'unknown':
-      // For string types, the text and binary formats are identical.
-      return (out, value) => out.textValue(value as string);
-    default:
-      return isBinary ? binaryWriter(type) : textWriter(type, ctx);
-  }
+  if (isPlainString(type)) return (out, value) => out.textValue(value as string);
+  return isBinary ? binaryWriter(type) : textWriter(type, ctx);
 }
 
 function binaryWriter(type: SqlType): WriteValue {
@@ -120,9 +110,10 @@ function binaryWriter(type: SqlType): WriteValue {
       out.int32(value as number);
     };
   }
+  const encode = binaryEncoderFor(type);
   return (out, value) => {
     scratch.reset();
-    encodeBinary(type, value, scratch, out.encoding);
+    encode(value, scratch, out.encoding);
     out.int32(scratch.length);
     out.raw(scratch.view());
   };
@@ -137,7 +128,9 @@ function textWriter(type: SqlType, ctx: FormatContext): WriteValue {
       return (out, value) => out.textValue((value as number | bigint).toString());
     case 'bool':
       return (out, value) => out.textValue(value === true ? 't' : 'f');
-    default:
-      return (out, value) => out.textValue(encodeText(type, value, ctx));
+    default: {
+      const encode = textEncoderFor(type);
+      return (out, value) => out.textValue(encode(value, ctx));
+    }
   }
 }

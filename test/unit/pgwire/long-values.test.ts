@@ -12,7 +12,8 @@ import { listArray } from '../../../sql/types/arrays/array.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import { DEFAULT_FORMAT } from '../../../sql/types/format-context.ts';
 import { parseJsonb } from '../../../sql/types/json/jsonb-writer.ts';
-import { INT4, JSONB, TEXT, arrayOf } from '../../../sql/types/sql-type.ts';
+import { INT4, JSONB, TEXT } from '../../../sql/types/sql-type.ts';
+import { arrayOf } from '../../../sql/types/type-registry.ts';
 
 const TEXTS = Array.from({ length: 10_000 }, (_, i) => (i % 7 === 0 ? null : `ä "${i % 9001}`));
 const PAIRS = TEXTS.map((text, i) => [text ?? '', i] as const);

@@ -20,7 +20,7 @@ import { alterTableById } from '../../../schema/alteration.ts';
 import { viewsNeeding } from '../../../schema/indirect-readers.ts';
 import { changeTable } from '../../../schema/inheritance-links.ts';
 import type { SchemaEditor } from '../../../schema/schema-change.ts';
-import type { DomainCheck } from '../../../types/user-types.ts';
+import type { DomainCheck } from '../../../types/sql-type.ts';
 import type { Part } from '../../common-operations.ts';
 import {
   describeDescriptor,

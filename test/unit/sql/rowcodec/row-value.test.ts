@@ -10,15 +10,8 @@ import { compileRowDecoder, compileRowEncoder } from '../../../../sql/rowcodec/r
 import { listArray } from '../../../../sql/types/arrays/array.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { padCharacters } from '../../../../sql/types/text/characters.ts';
-import {
-  BOOL,
-  FLOAT8,
-  INT4,
-  INT8,
-  TEXT,
-  arrayOf,
-  bpcharOf,
-} from '../../../../sql/types/sql-type.ts';
+import { BOOL, FLOAT8, INT4, INT8, TEXT, bpcharOf } from '../../../../sql/types/sql-type.ts';
+import { arrayOf } from '../../../../sql/types/type-registry.ts';
 
 function lists(of: fc.Arbitrary<Datum>): fc.Arbitrary<Datum> {
   return fc.array(fc.option(of), { maxLength: 8 }).map((elements) => listArray(elements));

@@ -7,12 +7,13 @@ import { compileKeyDecoder, encodeKeyPiece } from '../../../../sql/rowcodec/row-
 import { compileRowEncoder } from '../../../../sql/rowcodec/row-value.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
 import { listArray } from '../../../../sql/types/arrays/array.ts';
-import { comparatorFor, groupKey } from '../../../../sql/types/compare.ts';
+import { comparatorFor, groupKeyFor } from '../../../../sql/types/compare.ts';
 import type { ArrayValue, Datum } from '../../../../sql/types/datum.ts';
 import { textEncoding } from '../../../../sql/types/text/encoding.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import type { SqlType } from '../../../../sql/types/sql-type.ts';
-import { INT4, INT8, TEXT, arrayOf } from '../../../../sql/types/sql-type.ts';
+import { INT4, INT8, TEXT } from '../../../../sql/types/sql-type.ts';
+import { arrayOf } from '../../../../sql/types/type-registry.ts';
 import { decodeText, encodeText } from '../../../../sql/types/text-format.ts';
 
 const CONTEXT = { ...DEFAULT_FORMAT, transactionMicros: 0n, objectNames: FOLD_CONTEXT.objectNames };
@@ -76,7 +77,7 @@ describe.each(KINDS)('arrays of $type.name', ({ type: element, of }) => {
           const out: Datum[] = [];
           expect(decode(`${first}\x01`, 0, out)).toBe(first.length);
           expect(out).toEqual([a]);
-          expect(groupKey(type, a) === groupKey(type, b)).toBe(order === 0);
+          expect(groupKeyFor(type)(a) === groupKeyFor(type)(b)).toBe(order === 0);
         }),
       );
     },

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { identityKey, isIdentical } from '../../../../sql/types/identity.ts';
-import { typeByName } from '../../../../sql/types/sql-type.ts';
+import { typeByName } from '../../../../sql/types/type-registry.ts';
 import { decodeText } from '../../../../sql/types/text-format.ts';
 
 const SAMPLES: [type: string, texts: string[]][] = [

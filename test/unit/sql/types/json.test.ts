@@ -8,7 +8,7 @@ import { ByteWriter } from '../../../../src/base/bytes.ts';
 import { compileKeyDecoder, encodeKeyPiece } from '../../../../sql/rowcodec/row-key.ts';
 import { containsJsonb } from '../../../../sql/functions/json/jsonb-containment.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
-import { comparatorFor, groupKey } from '../../../../sql/types/compare.ts';
+import { comparatorFor, groupKeyFor } from '../../../../sql/types/compare.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { parseJson } from '../../../../sql/types/json/json-document.ts';
@@ -55,7 +55,7 @@ describe('jsonb', () => {
         const [x, y] = [encodeKeyPiece(column, a), encodeKeyPiece(column, b)];
         const order = Math.sign(compare(a, b));
         expect(x < y ? -1 : x > y ? 1 : 0).toBe(isDescending ? 0 - order : order);
-        expect(groupKey(JSONB, a) === groupKey(JSONB, b)).toBe(order === 0);
+        expect(groupKeyFor(JSONB)(a) === groupKeyFor(JSONB)(b)).toBe(order === 0);
         const out: Datum[] = [null];
         expect(compileKeyDecoder([column], [0])(x, 0, out)).toBe(x.length);
         expect(compare(out[0] ?? null, a)).toBe(0);
@@ -121,7 +121,7 @@ describe('jsonb', () => {
       [`1${zeros}.0`, '1e40'],
       ['-0.00', '0'],
     ] as const) {
-      expect(groupKey(JSONB, parseJsonb(one))).toBe(groupKey(JSONB, parseJsonb(other)));
+      expect(groupKeyFor(JSONB)(parseJsonb(one))).toBe(groupKeyFor(JSONB)(parseJsonb(other)));
     }
   });
 

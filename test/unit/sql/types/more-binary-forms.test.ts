@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
-import { typeByName } from '../../../../sql/types/sql-type.ts';
+import { typeByName } from '../../../../sql/types/type-registry.ts';
 import { decodeText, encodeText } from '../../../../sql/types/text-format.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { ByteWriter } from '../../../../src/base/bytes.ts';

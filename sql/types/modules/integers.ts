@@ -1,0 +1,131 @@
+/** The integer types and `oid`. */
+import { SqlError, invalidTextRepresentation } from '../../errors/sql-error.ts';
+import { INT2, INT4, INT8, OID } from '../sql-type.ts';
+import { sendInt8 } from './type-module.ts';
+import type { TypeModule } from './type-module.ts';
+
+const INT8_MAX = 9223372036854775807n;
+const INT8_MIN = -9223372036854775808n;
+const OID_MAX = 4294967295;
+
+function decodeInteger(text: string, type: string, min: number, max: number): number {
+  const length = text.length;
+  if (length > 0 && length < 10) {
+    // Fast path without a regular expression, for an optional minus sign and at most nine digits.
+    const isNegative = text.charCodeAt(0) === 45;
+    let value = 0;
+    let i = isNegative ? 1 : 0;
+    for (; i < length; i++) {
+      const digit = text.charCodeAt(i) - 48;
+      if (digit < 0 || digit > 9) break;
+      value = value * 10 + digit;
+    }
+    if (i === length && !(isNegative && length === 1)) {
+      const signed = isNegative && value !== 0 ? -value : value;
+      if (signed < min || signed > max) throw integerOutOfRange(text, type);
+      return signed;
+    }
+  }
+  const digits = LEADING_INTEGER.exec(text)?.[0] ?? '';
+  const value = Number(digits);
+  // Check the range before the syntax, because PostgreSQL reports overflow regardless of what follows the digits.
+  if (value < min || value > max) throw integerOutOfRange(text, type);
+  if (digits === '' || !BLANKS.test(text.slice(digits.length))) {
+    throw invalidTextRepresentation(type, text);
+  }
+  return value + 0;
+}
+
+/** Only ASCII whitespace may surround an integer. */
+const LEADING_INTEGER = /^[ \t-\r]*[+-]?\d+/;
+const BLANKS = /^[ \t-\r]*$/;
+
+function decodeBigint(text: string): bigint {
+  const digits = LEADING_INTEGER.exec(text)?.[0] ?? '';
+  const value = BigInt(digits.replace('+', ''));
+  if (value > INT8_MAX || value < INT8_MIN) throw integerOutOfRange(text, 'bigint');
+  if (digits === '' || !BLANKS.test(text.slice(digits.length))) {
+    throw invalidTextRepresentation('bigint', text);
+  }
+  return value;
+}
+
+function decodeOid(text: string): number {
+  if (!/^[ \t-\r]*[+-]?\d+[ \t-\r]*$/.test(text)) throw invalidTextRepresentation('oid', text);
+  const value = Number(text);
+  if (value > OID_MAX || value < -2147483648) throw integerOutOfRange(text, 'oid');
+  return value < 0 ? value + OID_MAX + 1 : value + 0;
+}
+
+function integerOutOfRange(text: string, type: string): SqlError {
+  return new SqlError('22003', `value "${text}" is out of range for type ${type}`);
+}
+
+const SMALLINT: TypeModule<number> = {
+  type: INT2,
+  arrayOid: 1005,
+  operatorClassOid: 1979,
+  name: 'int2',
+  display: 'smallint',
+  aliases: ['smallint'],
+  category: 'N',
+  length: 2,
+  representation: 'int4',
+  order: 'kept',
+  read: (text) => decodeInteger(text, 'smallint', -32768, 32767),
+  print: (value) => value.toString(),
+  receive: (input) => input.i16(),
+  send: (value, writer) => writer.u16(value & 0xffff),
+};
+
+const INTEGER: TypeModule<number> = {
+  type: INT4,
+  arrayOid: 1007,
+  operatorClassOid: 1978,
+  name: 'int4',
+  display: 'integer',
+  aliases: ['int', 'integer'],
+  category: 'N',
+  length: 4,
+  representation: 'int4',
+  order: 'kept',
+  read: (text) => decodeInteger(text, 'integer', -2147483648, 2147483647),
+  print: (value) => value.toString(),
+  receive: (input) => input.i32(),
+  send: (value, writer) => writer.u32(value >>> 0),
+};
+
+const BIGINT: TypeModule<bigint> = {
+  type: INT8,
+  arrayOid: 1016,
+  operatorClassOid: 3124,
+  name: 'int8',
+  display: 'bigint',
+  aliases: ['bigint'],
+  category: 'N',
+  length: 8,
+  representation: 'int8',
+  order: 'kept',
+  read: decodeBigint,
+  print: (value) => value.toString(),
+  receive: (input) => input.i64(),
+  send: sendInt8,
+};
+
+const OBJECT_ID: TypeModule<number> = {
+  type: OID,
+  arrayOid: 1028,
+  operatorClassOid: 1981,
+  name: 'oid',
+  category: 'N',
+  isPreferred: true,
+  length: 4,
+  representation: 'int4',
+  order: 'kept',
+  read: decodeOid,
+  print: (value) => value.toString(),
+  receive: (input) => input.i32() >>> 0,
+  send: (value, writer) => writer.u32(value >>> 0),
+};
+
+export const INTEGER_TYPES = [BIGINT, SMALLINT, INTEGER, OBJECT_ID];
