@@ -25,7 +25,9 @@ const SQL_LAYERS = [
   'optimize',
   'exec',
   'plan',
-  '(schema|introspection)',
+  'ddl',
+  'objects',
+  'pg-catalog',
   'statistics',
   'session',
 ];

@@ -2,7 +2,7 @@
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ProjectItem, Rel, RelColumn, ScanRel } from './rel.ts';
 import type { Scalar } from './scalar.ts';
-import type { Member } from '../catalog/inheritance-tree.ts';
+import type { Member } from '../catalog/partitions/inheritance-tree.ts';
 
 export type Change = InsertChange | UpdateChange | DeleteChange | MergeChange;
 

@@ -13,8 +13,8 @@ import type { ResolvedWindowFunction } from '../functions/windows/window-functio
 import type { SqlType } from '../types/sql-type.ts';
 import type { Change } from './change.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
-import type { TableStatistics } from '../catalog/statistics.ts';
-import type { Member } from '../catalog/inheritance-tree.ts';
+import type { TableStatistics } from '../catalog/tables/statistics.ts';
+import type { Member } from '../catalog/partitions/inheritance-tree.ts';
 
 export interface RelColumn {
   readonly id: ColumnId;

@@ -12,7 +12,7 @@ import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } 
 import { outputColumns } from './rel.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];

@@ -8,9 +8,9 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { hasOption } from '../catalog/view-options.ts';
+import { hasOption } from '../catalog/tables/view-options.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import { isSignature } from '../catalog/called-routines.ts';
+import { isSignature } from '../catalog/routines/called-routines.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import { StoredNames, withoutTemporary } from '../catalog/stored-names.ts';
@@ -31,8 +31,8 @@ import { addScalarReads, implicit } from './access/column-reads.ts';
 import type { QueryNotes } from './queries/query-notes.ts';
 import type { Scope, ScopeColumn } from './scope.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
-import { materializedOf } from '../catalog/table-kinds.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import { materializedOf } from '../catalog/tables/table-kinds.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { Volatility } from '../functions/function-types.ts';
 import type { Variables } from './variables.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';

@@ -1,7 +1,7 @@
 /** Binds the declared types of routine parameters and variables, including `t.a%TYPE`, `t%ROWTYPE` and pseudo-types. */
 import { must } from '../../src/base/assert.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
-import { typeOfDescriptor } from '../catalog/row-types.ts';
+import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
 import type { TypeOfColumn } from '../parser/ast/ast-routine.ts';

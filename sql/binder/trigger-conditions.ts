@@ -2,7 +2,7 @@
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, hasSubquery } from '../algebra/walk.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import type { TriggerDescriptor } from '../catalog/routines.ts';
+import type { TriggerDescriptor } from '../catalog/routines/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast/ast.ts';

@@ -1,8 +1,8 @@
 /** Schema-qualifies the type and function names in an expression before the catalog stores it. */
-import { routinesAmong } from '../catalog/called-routines.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { inputTypes } from '../catalog/routines.ts';
-import { isBuiltInType, typesOf } from '../catalog/type-names.ts';
+import { routinesAmong } from '../catalog/routines/called-routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { inputTypes } from '../catalog/routines/routines.ts';
+import { isBuiltInType, typesOf } from '../catalog/types/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
 import { isUserRange, userTypeName } from '../types/user-types.ts';
 import type { SqlType } from '../types/sql-type.ts';

@@ -5,8 +5,8 @@
 import type { Collation } from '../types/text/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Descriptor, RelationDescriptor, ViewUseColumn } from './descriptors.ts';
-import type { RoutineDescriptor } from './routines.ts';
-import type { FindConfiguration } from './search-objects.ts';
+import type { RoutineDescriptor } from './routines/routines.ts';
+import type { FindConfiguration } from './types/search-objects.ts';
 
 export interface CatalogNames {
   /**

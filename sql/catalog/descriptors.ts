@@ -17,14 +17,18 @@ import { typeOfCatalog } from '../types/sql-type.ts';
 import type { Acl } from './roles/acl.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
-import type { Analyses, TableStatistics } from './statistics.ts';
-import type { Inheritance } from './inheritance.ts';
+import type { Analyses, TableStatistics } from './tables/statistics.ts';
+import type { Inheritance } from './partitions/inheritance.ts';
 import type { RangeDefinition } from '../types/user-types.ts';
 import { domainType, userRangeType, namedRowType } from '../types/user-types.ts';
-import type { ColumnGroup, ColumnTuning } from './tuning.ts';
-import type { IndexMethod } from './operator-classes.ts';
-import type { OverloadsDescriptor, RoutineDescriptor, TriggerDescriptor } from './routines.ts';
-import type { ConfigurationDescriptor, SearchDescriptor } from './search-objects.ts';
+import type { ColumnGroup, ColumnTuning } from './tables/tuning.ts';
+import type { IndexMethod } from './tables/operator-classes.ts';
+import type {
+  OverloadsDescriptor,
+  RoutineDescriptor,
+  TriggerDescriptor,
+} from './routines/routines.ts';
+import type { ConfigurationDescriptor, SearchDescriptor } from './types/search-objects.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;

@@ -2,7 +2,7 @@
  * The namespaces of a schema. Objects in different namespaces may have the same name, as a table and a function may.
  * A key name combines a namespace and a name in one string. Name entries, caches and stored SQL use that form.
  */
-import type { NameEntry } from './descriptor-codec.ts';
+import type { NameEntry } from './store/descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';
 import { namedIndexes } from './descriptors.ts';
 

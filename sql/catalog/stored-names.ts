@@ -11,11 +11,11 @@ import { asRelation, collationOfDescriptor } from './descriptors.ts';
 import { keyName } from './namespaces.ts';
 import { ownerOf, roleWithOid } from './roles/role-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
-import type { RoutineDescriptor } from './routines.ts';
-import { resolvedBodyOf } from './routines.ts';
-import { currentType, typeOfDescriptor } from './row-types.ts';
-import type { FindConfiguration } from './search-objects.ts';
-import { asConfiguration } from './search-objects.ts';
+import type { RoutineDescriptor } from './routines/routines.ts';
+import { resolvedBodyOf } from './routines/routines.ts';
+import { currentType, typeOfDescriptor } from './types/row-types.ts';
+import type { FindConfiguration } from './types/search-objects.ts';
+import { asConfiguration } from './types/search-objects.ts';
 import {
   TEMPORARY_SCHEMA,
   isTemporary,

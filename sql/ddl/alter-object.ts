@@ -10,8 +10,8 @@ import { columnsWithOwner, ownerOf, withOwner } from '../catalog/roles/role-priv
 import { notSupported } from '../errors/sql-error.ts';
 import type { RoleSpec } from '../parser/ast/ast-roles.ts';
 import type { ObjectMove } from '../parser/ast/ast-schema.ts';
-import { newOwner } from '../schema/roles/role-names.ts';
-import type { SchemaEditor } from '../schema/schema-change.ts';
+import { newOwner } from './role-names.ts';
+import type { SchemaEditor } from './schema-editor.ts';
 import { descriptorsReferring, edgesAround } from './dependency-graph.ts';
 import type { Place } from './object-kind.ts';
 import { kindOfDescriptor } from './object-kind.ts';

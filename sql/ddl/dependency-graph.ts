@@ -9,7 +9,7 @@ import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { DatabaseKeys } from '../catalog/catalog-keys.ts';
+import type { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import type { Address, Dependency } from '../catalog/dependencies.ts';
 import {
   decodeDependencies,
@@ -17,14 +17,14 @@ import {
   isSameAddress,
   otherEnd,
 } from '../catalog/dependencies.ts';
-import { encodeDescriptor } from '../catalog/descriptor-codec.ts';
+import { encodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
 import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
 import { isTemporary, isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
-import type { TxnCatalog } from '../catalog/txn-catalog.ts';
-import { rowsIn } from '../catalog/txn-catalog.ts';
-import type { SchemaEditor } from '../schema/schema-change.ts';
+import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import { rowsIn } from '../catalog/store/txn-catalog.ts';
+import type { SchemaEditor } from './schema-editor.ts';
 import type { CatalogObject, ObjectKinds } from './object-kind.ts';
 import { kindOfDescriptor, referencesOf } from './object-kind.ts';
 import { idsUsedBy, withoutUserList } from './older-releases.ts';

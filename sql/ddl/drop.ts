@@ -8,7 +8,7 @@ import type { Address, Dependency, DependencyType } from '../catalog/dependencie
 import { addressOf, isSameAddress } from '../catalog/dependencies.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SchemaEditor } from '../schema/schema-change.ts';
+import type { SchemaEditor } from './schema-editor.ts';
 import { edgesAround } from './dependency-graph.ts';
 import type { CatalogObject } from './object-kind.ts';
 import { describeObject, kindAt } from './object-kind.ts';

@@ -12,8 +12,8 @@ import type {
 } from '../catalog/dependencies.ts';
 import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
 import { asRelation, isOwnable } from '../catalog/descriptors.ts';
-import type { TxnCatalog } from '../catalog/txn-catalog.ts';
-import type { SchemaEditor } from '../schema/schema-change.ts';
+import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import type { SchemaEditor } from './schema-editor.ts';
 
 /** Where objects are looked up. */
 export interface ObjectSource {

@@ -4,7 +4,7 @@
  */
 import type { Address, Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
-import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { ENUM_ARRAY_OID_OFFSET } from '../types/enumeration.ts';
 import { userTypesIn } from '../types/user-types.ts';
 

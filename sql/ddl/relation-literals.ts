@@ -9,12 +9,12 @@ import {
   sequenceArgument,
   sequenceLiteralsIn,
 } from '../catalog/named-relations.ts';
-import type { TxnCatalog } from '../catalog/txn-catalog.ts';
+import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { undefinedTable } from '../errors/sql-error.ts';
 import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
 import { fullName, plainName, relationOfText } from '../parser/names/relation-names.ts';
-import type { SchemaEditor } from '../schema/schema-change.ts';
-import type { Found } from '../schema/schema-names.ts';
+import type { SchemaEditor } from './schema-editor.ts';
+import type { Found } from './schema-names.ts';
 
 /**
  * Schema-qualifies the relations that a new default or check names, so that its meaning does not depend on the search

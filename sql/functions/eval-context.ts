@@ -9,7 +9,7 @@ import type { ObjectNames, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './system/socket-address.ts';
 import type { PartitionHooks } from './system/partition-functions.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
-import type { RoutineCall } from '../catalog/routines.ts';
+import type { RoutineCall } from '../catalog/routines/routines.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
 import type { RoutineHooks } from './system/routine-functions.ts';

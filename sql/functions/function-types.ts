@@ -11,7 +11,7 @@ import type { StepFloats, StepNumbers } from './aggregates/aggregate-steps.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { OrderedSetImpl } from './aggregates/ordered-sets.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 
 export type Volatility = 'immutable' | 'stable' | 'volatile';
 

@@ -10,7 +10,7 @@ import { hasDomains } from '../types/user-types.ts';
 import { displayName } from '../types/type-registry.ts';
 import { withoutDomain } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 
 export interface ValueCheck {
   /** True if the check always gives the same result for the same value. */

@@ -6,12 +6,12 @@ import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
 import { keyName, namespaceOf } from '../catalog/namespaces.ts';
 import { classOf } from '../catalog/system/oids.ts';
-import { kindOf } from '../catalog/table-kinds.ts';
+import { kindOf } from '../catalog/tables/table-kinds.ts';
 import { changeObject } from '../ddl/alter-object.ts';
 import type { DescriptorKind, ObjectKind, Place } from '../ddl/object-kind.ts';
 import { internalError, SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SchemaEditor } from '../schema/schema-change.ts';
+import type { SchemaEditor } from '../ddl/schema-editor.ts';
 
 export function nothing(): Steps<void> {
   return wait(undefined);

@@ -1,6 +1,6 @@
 /** Builds the dependency edges that many kinds of objects have: on types, and on the objects that stored SQL names. */
-import { isSignature } from '../catalog/called-routines.ts';
-import { FIRST_OBJECT_ID } from '../catalog/catalog-keys.ts';
+import { isSignature } from '../catalog/routines/called-routines.ts';
+import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import type { Address, Dependency } from '../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../catalog/dependencies.ts';
 import type {
@@ -11,10 +11,10 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { relationTextsIn } from '../catalog/named-relations.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
-import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
+import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
 import { enumOidOf } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';

@@ -1,10 +1,10 @@
 /** Replaces the descriptor ids in the structures that many kinds of descriptors contain, for a copy of a database. */
-import { isSignature } from '../catalog/called-routines.ts';
-import type { Callee } from '../catalog/derived-routines.ts';
+import { isSignature } from '../catalog/routines/called-routines.ts';
+import type { Callee } from '../catalog/routines/derived-routines.ts';
 import type { ViewUse } from '../catalog/descriptors.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import type { ConfigurationDescriptor } from '../catalog/search-objects.ts';
-import { mapDictionaries } from '../catalog/search-objects.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
+import { mapDictionaries } from '../catalog/types/search-objects.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
 import type { SqlType, DomainDefinition } from '../types/sql-type.ts';
 import { mapFields } from '../types/user-types.ts';

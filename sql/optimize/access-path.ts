@@ -42,8 +42,8 @@ import { TEXT, isIntegerType } from '../types/sql-type.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { CIDR, INET } from '../types/modules/inet.ts';
 import { endsOfNetwork, containingNetworks } from './network-bounds.ts';
-import { includedColumns } from '../catalog/index-parts.ts';
-import { ascending } from '../catalog/table-builder.ts';
+import { includedColumns } from '../catalog/tables/index-parts.ts';
+import { ascending } from '../catalog/tables/table-builder.ts';
 import { keyUnderRowKey } from '../algebra/ctid.ts';
 
 export interface Bound {

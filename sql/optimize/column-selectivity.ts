@@ -3,8 +3,8 @@
  * that ANALYZE collected.
  */
 import type { ConstantScalar } from '../algebra/scalar.ts';
-import type { ColumnStatistics } from '../catalog/statistics.ts';
-import { positionOf } from '../catalog/statistics.ts';
+import type { ColumnStatistics } from '../catalog/tables/statistics.ts';
+import { positionOf } from '../catalog/tables/statistics.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { groupKeyFor } from '../types/compare.ts';
 import type { Datum } from '../types/datum.ts';

@@ -6,7 +6,7 @@ import type { BinaryScalar, ColumnId, ConstantScalar, Scalar } from '../algebra/
 import type { Rel, ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { inputsOf } from '../algebra/walk.ts';
-import type { ColumnStatistics } from '../catalog/statistics.ts';
+import type { ColumnStatistics } from '../catalog/tables/statistics.ts';
 import { commutatorOf } from '../functions/operators/operators.ts';
 import type { KnownColumn } from './column-selectivity.ts';
 import { fractionBelow, fractionEqualTo } from './column-selectivity.ts';

@@ -9,7 +9,7 @@ import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isVolatile } from '../algebra/walk.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
-import { classOfColumn, indexedType } from '../catalog/index-classes.ts';
+import { classOfColumn, indexedType } from '../catalog/tables/index-classes.ts';
 import { KEY_RULES } from '../functions/inverted/key-kinds.ts';
 import type { KeyRules, QueryMaker } from '../functions/inverted/key-query.ts';
 import { anyOf } from '../functions/inverted/key-query.ts';

@@ -14,7 +14,7 @@ import { makeSemiJoins } from './semi-joins.ts';
 import { rewriteInToExists } from './in-to-exists.ts';
 import { joinThroughSemiJoins } from './subquery-join-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import type { TableStatistics } from '../catalog/statistics.ts';
+import type { TableStatistics } from '../catalog/tables/statistics.ts';
 import type { Work } from '../../src/base/work.ts';
 import { rewriteCtidComparisons } from './ctid-comparisons.ts';
 import { resolveDatabaseAlias } from './current-database.ts';

@@ -35,7 +35,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import { requireImmutable, textInIndex } from '../catalog/index-parts.ts';
+import { requireImmutable, textInIndex } from '../catalog/tables/index-parts.ts';
 import {
   bindRow,
   bindValue,
@@ -59,7 +59,7 @@ import { NO_ROW } from '../compile/frame.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';
-import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { migrateValue } from '../types/user-types.ts';
 import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';

@@ -71,12 +71,12 @@ import type {
 import type { Execution } from './execution.ts';
 import { withNamedReturning } from '../binder/named-oids.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
-import { tablesOf } from '../catalog/inheritance-tree.ts';
+import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
 import { treeOfChange } from './changes/inheritance-writing.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
-import { materializedOf, requirePopulated } from '../catalog/table-kinds.ts';
+import { materializedOf, requirePopulated } from '../catalog/tables/table-kinds.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { isTableOfView } from '../catalog/triggered-views.ts';
+import { isTableOfView } from '../catalog/tables/triggered-views.ts';
 import { checksNewRows } from '../exec/constraints/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
 import { MANY_ROWS } from './row-goal.ts';

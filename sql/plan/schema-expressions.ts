@@ -11,9 +11,9 @@ import type {
   ViewColumn,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines.ts';
+import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { CreateTrigger } from '../parser/ast/ast-routine.ts';
-import type { TableWithConfigurations } from '../catalog/search-objects.ts';
+import type { TableWithConfigurations } from '../catalog/types/search-objects.ts';
 
 /** Binds and checks the expressions of DDL statements, and converts them to the form that the catalog stores. */
 export interface SchemaExpressions {

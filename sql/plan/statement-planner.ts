@@ -25,7 +25,7 @@ import type { ResultColumn } from '../types/result-column.ts';
 import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { PlannedStatement } from '../parser/planned-statement.ts';
 
 export interface PlanRequest {

@@ -3,12 +3,12 @@
  * without running them.
  */
 import { isSystemFunctionName } from '../binder/calls/routine-calls.ts';
-import { routinesAmong, routinesOf } from '../catalog/called-routines.ts';
+import { routinesAmong, routinesOf } from '../catalog/routines/called-routines.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import { typesEmbeddedIn } from '../catalog/embedded-types.ts';
+import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { resolvedBodyOf } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { TableRef, WithClause } from '../parser/ast/ast.ts';
 import { isCall, nodesOf } from '../routines/body-nodes.ts';

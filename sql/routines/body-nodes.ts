@@ -1,6 +1,6 @@
 /** Walks the syntax tree of a routine's body to find what it references, without binding it. */
 import { statementsOf } from '../binder/calls/inlining.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { FunctionCall } from '../parser/ast/ast.ts';
 import { bodyOf } from './compile-plpgsql.ts';
 

@@ -3,8 +3,8 @@
  * each statement.
  */
 import { must, unreachable } from '../../src/base/assert.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { isOutput, isTriggerFunction, routineSignature } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { isOutput, isTriggerFunction, routineSignature } from '../catalog/routines/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Body, Command, PlStatement } from '../parser/plpgsql/ast-plpgsql.ts';

@@ -13,7 +13,7 @@ import type { Activation } from './activation.ts';
 import { compileSource, noRows } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
 import { convert, isAnyRecord } from './conversions.ts';
-import { isTriggerFunction } from '../catalog/routines.ts';
+import { isTriggerFunction } from '../catalog/routines/routines.ts';
 import type { Runnable, Typed } from './statement.ts';
 import { inStatement } from './statement.ts';
 import { unmixed } from '../types/records/mixed-records.ts';

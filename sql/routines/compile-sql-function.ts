@@ -3,8 +3,8 @@
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { statementsOf } from '../binder/calls/inlining.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { isInput } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { isInput } from '../catalog/routines/routines.ts';
 import { namesInBody } from '../catalog/stored-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -1,5 +1,5 @@
 /** The state shared by the modules that compile a PL/pgSQL body. */
-import type { RoutineDescriptor } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { Label, PlStatement, Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Address, Code } from './code.ts';
 import type { Expression } from './expression.ts';

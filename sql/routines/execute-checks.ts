@@ -3,13 +3,13 @@
  * are evaluated without a session, so calls nested inside their functions are checked here too, by inspecting the
  * function bodies.
  */
-import { isSignature } from '../catalog/called-routines.ts';
+import { isSignature } from '../catalog/routines/called-routines.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import { ownerOf } from '../catalog/roles/role-privileges.ts';
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { resolvedBodyOf } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { isCall, nodesIn, nodesOf } from './body-nodes.ts';

@@ -1,8 +1,8 @@
 /**
  * The variables that occupy a routine's first slots: its parameters or, in a trigger function, the trigger variables.
  */
-import type { RoutineDescriptor } from '../catalog/routines.ts';
-import { labelOf } from '../catalog/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { labelOf } from '../catalog/routines/routines.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
 import { withName } from '../parser/plpgsql/names.ts';
 

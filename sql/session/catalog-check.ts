@@ -2,10 +2,10 @@
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { run } from '../../src/base/steps.ts';
-import { CatalogCache } from '../catalog/catalog-cache.ts';
+import { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
-import { TxnCatalog } from '../catalog/txn-catalog.ts';
+import { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { catalogProblems } from '../ddl/consistency-check.ts';
 import { KINDS } from '../objects/all-kinds.ts';
 import type { CatalogContext } from './state/session-context.ts';

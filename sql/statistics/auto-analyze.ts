@@ -10,13 +10,13 @@
 import { run } from '../../src/base/steps.ts';
 import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { CatalogCache } from '../catalog/catalog-cache.ts';
-import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/catalog-keys.ts';
+import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
+import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/store/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import type { AutoStatistics } from '../catalog/statistics.ts';
-import { newestById } from '../catalog/txn-catalog.ts';
+import type { AutoStatistics } from '../catalog/tables/statistics.ts';
+import { newestById } from '../catalog/store/txn-catalog.ts';
 import { statisticsOf } from '../exec/tables/table-sample.ts';
-import { analyzeThreshold } from '../schema/storage-parameters.ts';
+import { analyzeThreshold } from '../objects/table/storage-parameters.ts';
 import type { ChangeCounts } from './change-counts.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
 import { readAllMaintenance, readJson, maintenanceOf, writeJson } from './table-maintenance.ts';

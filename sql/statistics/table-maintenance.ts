@@ -4,9 +4,9 @@
  */
 import type { Key } from '../../src/base/span.ts';
 import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
-import { MAINTENANCE_SPAN } from '../catalog/catalog-keys.ts';
+import { MAINTENANCE_SPAN } from '../catalog/store/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
-import type { Analyses } from '../catalog/statistics.ts';
+import type { Analyses } from '../catalog/tables/statistics.ts';
 
 export interface TableMaintenance {
   readonly tableId: number;

@@ -15,7 +15,7 @@ import { NO_USAGE, silentLogger, sleepWith } from '../app/sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
-import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
+import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import type { ClusterNetwork } from './cluster-network.ts';

@@ -1,7 +1,7 @@
 /** Generates the data files that describe PostgreSQL's system catalogs, functions and error codes. */
 import type { Client } from 'pg';
 import { allFunctions } from '../../sql/catalog/system/function-rows.ts';
-import { defaultAttributes, signatureOf } from '../../sql/introspection/function-texts.ts';
+import { defaultAttributes, signatureOf } from '../../sql/pg-catalog/deparse/function-texts.ts';
 import { POSTGRESQL_LICENSE, rowsOf, wordLists } from './data-file.ts';
 import type { DataFile } from './data-file.ts';
 

@@ -3,9 +3,9 @@
  * without a session.
  */
 import { expect, it } from 'vitest';
-import { FIRST_KEYS } from '../../sql/catalog/catalog-keys.ts';
-import { rowsIn } from '../../sql/catalog/txn-catalog.ts';
-import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
+import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
+import { rowsIn } from '../../sql/catalog/store/txn-catalog.ts';
+import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { assert, must } from '../../src/base/assert.ts';
 import type { Span } from '../../src/base/span.ts';

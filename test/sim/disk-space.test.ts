@@ -3,8 +3,8 @@
  * deletions.
  */
 import { describe, expect, it } from 'vitest';
-import { GarbageSweeper } from '../../sql/schema/garbage-sweeper.ts';
-import { GARBAGE_SPAN } from '../../sql/catalog/catalog-keys.ts';
+import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
+import { GARBAGE_SPAN } from '../../sql/catalog/store/catalog-keys.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';

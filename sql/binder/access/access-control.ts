@@ -11,7 +11,7 @@ import { stepsOfChange } from '../../algebra/change-parts.ts';
 import type { Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../../algebra/walk.ts';
-import { usedOrdinals } from '../../catalog/index-parts.ts';
+import { usedOrdinals } from '../../catalog/tables/index-parts.ts';
 import { requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
 import { requireStillExists } from '../../catalog/roles/snapshot-privileges.ts';
 import type { RelationAccess, TablePolicies, Command } from './access-log.ts';

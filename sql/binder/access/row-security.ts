@@ -14,7 +14,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { PUBLIC } from '../../catalog/roles/acl.ts';
-import { isFilteredByRowSecurity } from '../../catalog/row-security.ts';
+import { isFilteredByRowSecurity } from '../../catalog/tables/row-security.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr } from '../../parser/ast/ast.ts';

@@ -58,7 +58,7 @@ import { bindWindowCall } from '../queries/windows.ts';
 import { fieldNamed } from '../expressions/rows.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { namedIfPrinted } from '../named-oids.ts';
-import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { bindRoutineCall, withRoutines } from './routine-calls.ts';
 import { bindRangeConstructor } from './range-constructors.ts';
 import type { ResolveAggregate } from './user-aggregates-operators.ts';

@@ -11,8 +11,8 @@ import {
   mayWait,
   someScalar,
 } from '../../algebra/walk.ts';
-import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
-import { isInput, labelOf, resolvedBodyOf } from '../../catalog/routines.ts';
+import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { isInput, labelOf, resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import type { RowStatement } from '../../parser/ast/ast-change.ts';
 import type { Expr, Query } from '../../parser/ast/ast.ts';

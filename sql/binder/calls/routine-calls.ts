@@ -8,8 +8,12 @@ import type { SetCallRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { hasSubquery } from '../../algebra/walk.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
-import type { RoutineCall, RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
-import { isInput, isOutput, isTriggerFunction } from '../../catalog/routines.ts';
+import type {
+  RoutineCall,
+  RoutineDescriptor,
+  RoutineParameter,
+} from '../../catalog/routines/routines.ts';
+import { isInput, isOutput, isTriggerFunction } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { isAggregateName } from '../../functions/aggregates/aggregates.ts';

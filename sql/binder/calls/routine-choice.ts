@@ -3,9 +3,13 @@
  * then by their types.
  */
 import { must } from '../../../src/base/assert.ts';
-import { currentType } from '../../catalog/row-types.ts';
-import type { RoutineCall, RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
-import { isInput, isOutput, isPolymorphic } from '../../catalog/routines.ts';
+import { currentType } from '../../catalog/types/row-types.ts';
+import type {
+  RoutineCall,
+  RoutineDescriptor,
+  RoutineParameter,
+} from '../../catalog/routines/routines.ts';
+import { isInput, isOutput, isPolymorphic } from '../../catalog/routines/routines.ts';
 import { SqlError, datatypeMismatch } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';

@@ -2,7 +2,7 @@
  * The choice between built-in functions or operators and user-defined ones of the same name. All of them are candidates
  * in one overload resolution (PostgreSQL chapters 10.2 and 10.3). For equal argument types the search path decides.
  */
-import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { aggregateSignatures } from '../../functions/aggregates/aggregates.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { BINARY, UNARY } from '../../functions/operators/operator-table.ts';

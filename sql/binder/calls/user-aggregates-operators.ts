@@ -6,9 +6,9 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { isVolatile } from '../../algebra/walk.ts';
-import type { Callee, BoundUserAggregate } from '../../catalog/derived-routines.ts';
+import type { Callee, BoundUserAggregate } from '../../catalog/routines/derived-routines.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
-import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
+import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError, undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';

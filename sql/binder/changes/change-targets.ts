@@ -13,7 +13,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from '../../catalog/descriptors.ts';
-import { hasOption } from '../../catalog/view-options.ts';
+import { hasOption } from '../../catalog/tables/view-options.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -31,13 +31,13 @@ import { Scope, valueOf } from '../scope.ts';
 import type { ChangeKind } from './view-writes.ts';
 import { requireUpdatableQuery } from './view-writes.ts';
 import { inView } from '../queries/views.ts';
-import { isPartitioned, tablesOf } from '../../catalog/inheritance-tree.ts';
+import { isPartitioned, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { hiddenTargetColumns } from '../queries/inheritance.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
-import { hasInsteadOf } from '../../catalog/triggered-views.ts';
+import { hasInsteadOf } from '../../catalog/tables/triggered-views.ts';
 import { insteadTarget } from './instead-targets.ts';
-import { routinesAmong } from '../../catalog/called-routines.ts';
+import { routinesAmong } from '../../catalog/routines/called-routines.ts';
 import { TRANSITION_TABLE_PREFIX } from '../variables.ts';
 import { ctidColumns, rejectCtid } from '../ctid-column.ts';
 

@@ -1,8 +1,8 @@
 /** Binds column defaults, which the catalog stores as SQL text. */
 import type { Scalar } from '../../algebra/scalar.ts';
-import { SYSTEM_ONLY } from '../../catalog/collations.ts';
+import { SYSTEM_ONLY } from '../../catalog/types/collations.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
-import { typesOf } from '../../catalog/type-names.ts';
+import { typesOf } from '../../catalog/types/type-names.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { BindContext } from '../bind-context.ts';
 import { coerceToColumn, constant } from '../expressions/coerce.ts';
@@ -11,9 +11,9 @@ import { ParameterTypes } from '../parameters.ts';
 import { Scope } from '../scope.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { withDomainChecks } from '../expressions/domain-values.ts';
-import { defaultSqlOf } from '../../catalog/embedded-types.ts';
+import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
 import { routinesCalledBy } from '../../algebra/walk.ts';
-import { embeddedLookups, routinesOf } from '../../catalog/called-routines.ts';
+import { embeddedLookups, routinesOf } from '../../catalog/routines/called-routines.ts';
 
 /**
  * Binds a column's default. A column without one gets its domain's default, or else NULL. Errors carry no position,

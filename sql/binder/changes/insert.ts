@@ -35,14 +35,14 @@ import {
   keyOfElement,
   nameOfElement,
   withCollateOutside,
-} from '../../catalog/index-parts.ts';
+} from '../../catalog/tables/index-parts.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import type { WriteTarget } from './write-targets.ts';
-import { generatedDetail } from '../../catalog/generated.ts';
-import { isExclusion } from '../../catalog/exclusion.ts';
+import { generatedDetail } from '../../catalog/tables/generated.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import type { Placed } from '../expressions/coerce.ts';
 import { expandedFields } from '../expressions/rows.ts';
-import { typesOfIndex } from '../../catalog/embedded-types.ts';
+import { typesOfIndex } from '../../catalog/types/embedded-types.ts';
 import { withTypeSchemas } from '../type-schemas.ts';
 import type { Work } from '../../../src/base/work.ts';
 import { samplesOf } from '../expressions/long-lists.ts';

@@ -7,7 +7,7 @@ import type { ProjectRel, Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
-import { tableOfView } from '../../catalog/triggered-views.ts';
+import { tableOfView } from '../../catalog/tables/triggered-views.ts';
 import { BYTEA } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';

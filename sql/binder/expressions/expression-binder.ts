@@ -3,7 +3,7 @@
  * implementations. Types follow PostgreSQL's rules (manual, chapter 10). Errors point at a position in the statement
  * text.
  */
-import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/collations.ts';
+import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/types/collations.ts';
 import { must, unreachable } from '../../../src/base/assert.ts';
 import type { ChainStep, Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

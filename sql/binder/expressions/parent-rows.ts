@@ -1,6 +1,6 @@
 /** Converts a table's row to the row type of an ancestor table, or to the composite type of a typed table. */
 import type { Scalar } from '../../algebra/scalar.ts';
-import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

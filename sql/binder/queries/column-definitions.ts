@@ -2,7 +2,7 @@
  * Binds column definition lists, as in `json_to_record(j) AS x (a int, b text)`. They define the columns of a function
  * that returns `record`.
  */
-import { resolveTypeName } from '../../catalog/type-names.ts';
+import { resolveTypeName } from '../../catalog/types/type-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ResolvedSetFunction } from '../../functions/function-types.ts';

@@ -22,7 +22,7 @@ import { argumentsInOrder } from '../calls/named-arguments.ts';
 import { outputName } from './output-name.ts';
 import { fieldAt } from '../expressions/rows.ts';
 import type { Scope } from '../scope.ts';
-import type { RoutineDescriptor } from '../../catalog/routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { bindRoutineRows, withRoutines } from '../calls/routine-calls.ts';
 
 /**

@@ -40,7 +40,7 @@ import { Mentions, withMatchMarker } from './outer-join-markers.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { tableOidOf, withTree } from './inheritance.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
-import { definitionOf } from '../../catalog/table-kinds.ts';
+import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import { transitionTable } from '../variables.ts';
 import { sequenceColumns } from '../calls/sequence-calls.ts';
 import { ctidColumns } from '../ctid-column.ts';

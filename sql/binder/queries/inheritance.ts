@@ -7,16 +7,21 @@ import type { Key } from '../../../src/base/span.ts';
 import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
-import { isParent, isPartitioned, membersOf, treeOf } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import {
+  isParent,
+  isPartitioned,
+  membersOf,
+  treeOf,
+} from '../../catalog/partitions/inheritance-tree.ts';
 import { OID } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { callOf } from '../calls/call-of.ts';
 import { constant } from '../expressions/coerce.ts';
 import { implicit } from '../access/column-reads.ts';
-import { keyOfColumn } from '../../catalog/index-parts.ts';
-import { partitionMapOf } from '../../catalog/partition-map.ts';
+import { keyOfColumn } from '../../catalog/tables/index-parts.ts';
+import { partitionMapOf } from '../../catalog/partitions/partition-map.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -28,11 +28,11 @@ import { parseExpression } from '../../parser/parse.ts';
 import { quoteLiteral } from '../../parser/print/print.ts';
 import { fullName, regclassLiteral } from '../../parser/names/relation-names.ts';
 import type { Collation } from '../../types/text/collation.ts';
-import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import type { UserTypeName, SqlType } from '../../types/sql-type.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
-import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import type { ConfigurationDescriptor } from '../../catalog/search-objects.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
 import type { Scope, ScopeColumn } from '../scope.ts';
 import { keyName } from '../../catalog/namespaces.ts';
 

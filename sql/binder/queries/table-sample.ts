@@ -24,7 +24,7 @@ import { implicit } from '../access/column-reads.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { and } from '../expressions/predicates.ts';
 import type { Scope } from '../scope.ts';
-import { tablesOf } from '../../catalog/inheritance-tree.ts';
+import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 
 const METHODS = new Set(['bernoulli', 'system']);
 const HASHES = 2 ** 32;

@@ -2,7 +2,7 @@
 import type { ProjectItem, Rel, RelColumn } from '../../algebra/rel.ts';
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { StoredNames } from '../../catalog/stored-names.ts';
-import { hasOption } from '../../catalog/view-options.ts';
+import { hasOption } from '../../catalog/tables/view-options.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Query } from '../../parser/ast/ast.ts';
 import { parseStatements } from '../../parser/parse.ts';

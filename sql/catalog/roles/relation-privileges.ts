@@ -3,7 +3,7 @@ import type { RelationDescriptor } from '../descriptors.ts';
 import { columnsByName } from '../descriptors.ts';
 import { systemPrivileges } from '../system/system-privileges.ts';
 import { isSystemRelation } from '../system/system-table.ts';
-import { kindOf } from '../table-kinds.ts';
+import { kindOf } from '../tables/table-kinds.ts';
 import { permissionDenied } from './denials.ts';
 import type { RolePrivileges } from './role-privileges.ts';
 

@@ -18,10 +18,10 @@ import type {
   ViewDescriptor,
 } from '../descriptors.ts';
 import { isOwnable } from '../descriptors.ts';
-import type { Member } from '../inheritance-tree.ts';
-import { membersOf } from '../inheritance-tree.ts';
-import { needsColumn } from '../index-parts.ts';
-import { kindOf } from '../table-kinds.ts';
+import type { Member } from '../partitions/inheritance-tree.ts';
+import { membersOf } from '../partitions/inheritance-tree.ts';
+import { needsColumn } from '../tables/index-parts.ts';
+import { kindOf } from '../tables/table-kinds.ts';
 import type { Acl } from './acl.ts';
 import { common } from './acl.ts';
 import { permissionDenied } from './denials.ts';

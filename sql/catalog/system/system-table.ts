@@ -5,9 +5,9 @@
  */
 import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import { columnOfText } from '../../types/column-text.ts';
-import { FIRST_OBJECT_ID } from '../catalog-keys.ts';
+import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
 import type { TableDescriptor, ViewDescriptor } from '../descriptors.ts';
-import { TableBuilder, ascending } from '../table-builder.ts';
+import { TableBuilder, ascending } from '../tables/table-builder.ts';
 import { CATALOG_QUERIES } from './catalog-queries.ts';
 import CATALOG_TABLES from './data/catalog-tables.json' with { type: 'json' };
 import CATALOG_VIEWS from './data/catalog-views.json' with { type: 'json' };

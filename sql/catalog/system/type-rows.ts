@@ -12,7 +12,7 @@ import {
 import { isArrayType, typeOid, withoutDomain } from '../../types/sql-type.ts';
 import { listedCasts } from '../../types/casts/casts.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
-import { SYSTEM_COLLATIONS } from '../collations.ts';
+import { SYSTEM_COLLATIONS } from '../types/collations.ts';
 import { functionOid } from './function-oids.ts';
 import { OWNER } from './oids.ts';
 import { ownedColumnsOf } from './owned-columns.ts';

@@ -9,7 +9,7 @@ import type { Key } from '../../../src/base/span.ts';
 import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { NameEntry } from '../descriptor-codec.ts';
+import type { NameEntry } from '../store/descriptor-codec.ts';
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
 import { TEMPORARY_IDS } from './temporary-ids.ts';
 import type { RowsState } from './temporary-rows.ts';

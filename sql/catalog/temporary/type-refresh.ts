@@ -5,7 +5,7 @@
 import { notSupported } from '../../errors/sql-error.ts';
 import { isSameLayout, userTypeName, userTypesIn, typeReplacer } from '../../types/user-types.ts';
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
-import { typeOfDescriptor } from '../row-types.ts';
+import { typeOfDescriptor } from '../types/row-types.ts';
 import { isTemporaryId } from './temporary-ids.ts';
 
 /**

@@ -5,8 +5,8 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import { isSubjectToPolicies } from '../../catalog/row-security.ts';
-import { deparseIndexColumn } from '../../catalog/index-parts.ts';
+import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';
+import { deparseIndexColumn } from '../../catalog/tables/index-parts.ts';
 import { hasPrivilege, relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

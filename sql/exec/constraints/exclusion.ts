@@ -17,7 +17,7 @@ import { prefixEnd, prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvRow, KvTxn, ScanOptions } from '../../../src/base/kv/kv-client.ts';
-import { indexedType } from '../../catalog/index-classes.ts';
+import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { resolveBinary } from '../../functions/operators/operators.ts';
 import { compileKeyDecoder, encodeKeyPiece } from '../../rowcodec/row-key.ts';

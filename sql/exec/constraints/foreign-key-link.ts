@@ -24,8 +24,8 @@ import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from '../tables
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { FencedKey, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
-import { columnIdIn, rowAt } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import { columnIdIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecsOf, leafFor } from '../tables/partition-routes.ts';
 
 /**

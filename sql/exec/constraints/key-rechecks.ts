@@ -8,7 +8,7 @@ import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { isExclusion } from '../../catalog/exclusion.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { uniqueViolation } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';

@@ -9,13 +9,13 @@ import { wait } from '../../../src/base/steps.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import {
   isPartitioned,
   membersOf,
   readDescendants,
   treeOf,
-} from '../../catalog/inheritance-tree.ts';
+} from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { noRowKey } from '../tables/partition-routes.ts';
 import type { RelatedTables } from './referential-ports.ts';

@@ -13,7 +13,7 @@ import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { ReferentialAction, TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
 import type { Deferral } from './deferred-constraints.ts';

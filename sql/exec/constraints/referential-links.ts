@@ -5,8 +5,8 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
-import { isPartitioned } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { currentPartitionTree } from './partition-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { linkOf } from './foreign-key-link.ts';

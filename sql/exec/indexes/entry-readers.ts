@@ -7,7 +7,7 @@ import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { RowReader, TableCodec } from '../tables/table-codec.ts';
 import { IndexCodec, keyColumnsOf, ordinalOf } from '../tables/table-codec.ts';
-import { includedColumns } from '../../catalog/index-parts.ts';
+import { includedColumns } from '../../catalog/tables/index-parts.ts';
 import { asBuffer } from '../../../src/base/bytes.ts';
 import { includedReader, piecesIn } from './entry-values.ts';
 

@@ -8,7 +8,7 @@
  * its encoded value, even for NULL. In other columns NULL has no keys.
  */
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import { classOfColumn, indexedType } from '../../catalog/index-classes.ts';
+import { classOfColumn, indexedType } from '../../catalog/tables/index-classes.ts';
 import { KEY_RULES } from '../../functions/inverted/key-kinds.ts';
 import { pieceEncoderFor } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -3,15 +3,20 @@ import { must } from '../../../src/base/assert.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { ROW_END, indexPrefix, tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
-import { isPartitioned, membersById, ordinalsIn, rowAt } from '../../catalog/inheritance-tree.ts';
-import type { PartitionKey, PartitionPlacement } from '../../catalog/inheritance.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import {
+  isPartitioned,
+  membersById,
+  ordinalsIn,
+  rowAt,
+} from '../../catalog/partitions/inheritance-tree.ts';
+import type { PartitionKey, PartitionPlacement } from '../../catalog/partitions/inheritance.ts';
 import {
   PartitionMap,
   indexOfKey,
   partitionMapOf,
   typesOfKey,
-} from '../../catalog/partition-map.ts';
+} from '../../catalog/partitions/partition-map.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { KvRow } from '../../../src/base/kv/kv-client.ts';
@@ -20,7 +25,7 @@ import type { DetailContext, RowShape } from '../constraints/constraint-details.
 import { keyText, rowDetail } from '../constraints/constraint-details.ts';
 import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
-import { withEmbeddedTypes, typesOfIndex } from '../../catalog/embedded-types.ts';
+import { withEmbeddedTypes, typesOfIndex } from '../../catalog/types/embedded-types.ts';
 
 const keyCodecs = new WeakMap<TableDescriptor, IndexCodec>();
 

@@ -4,8 +4,8 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
-import type { ColumnStatistics, CommonValue } from '../../catalog/statistics.ts';
-import { positionOf } from '../../catalog/statistics.ts';
+import type { ColumnStatistics, CommonValue } from '../../catalog/tables/statistics.ts';
+import { positionOf } from '../../catalog/tables/statistics.ts';
 import { comparatorFor, groupKeyFor, isComparable } from '../../types/compare.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';

@@ -8,8 +8,8 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
-import type { TableStatistics } from '../../catalog/statistics.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
+import type { TableStatistics } from '../../catalog/tables/statistics.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 
 /**
  * Operations on a table's rows that a schema change needs, such as index backfills, table rewrites and constraint

@@ -25,7 +25,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
-import { includedColumns, usedOrdinals } from '../../catalog/index-parts.ts';
+import { includedColumns, usedOrdinals } from '../../catalog/tables/index-parts.ts';
 import { conditionOfRow, valueOfRow } from '../../compile/row-expressions.ts';
 import type { KeyColumn, KeyEncoder } from '../../rowcodec/row-key.ts';
 import {

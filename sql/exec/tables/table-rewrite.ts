@@ -22,7 +22,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
-import type { TableStatistics } from '../../catalog/statistics.ts';
+import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 import type { SchemaRows } from './schema-rows.ts';
 import { SqlError, uniqueViolation } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -40,8 +40,8 @@ import type { ReadContext } from '../../types/format-context.ts';
 import { codecOf, IndexCodec } from './table-codec.ts';
 import { emptyRow } from './table-writer.ts';
 import { statisticsOf } from './table-sample.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
-import { isExclusion } from '../../catalog/exclusion.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionViolation } from '../constraints/exclusion-errors.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';

@@ -11,7 +11,11 @@ import { wait } from '../../../src/base/steps.ts';
 import type { KvClient, KvCursor, KvReads, KvRow } from '../../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
-import type { ColumnStatistics, KeyStatistics, TableStatistics } from '../../catalog/statistics.ts';
+import type {
+  ColumnStatistics,
+  KeyStatistics,
+  TableStatistics,
+} from '../../catalog/tables/statistics.ts';
 import type { ExecPorts } from '../operator.ts';
 import { nextParts } from './packed-parts.ts';
 import { describeColumn, distinctRows } from './sample-statistics.ts';

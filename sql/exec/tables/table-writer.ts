@@ -33,7 +33,7 @@ import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { checkDirectRow } from './partition-routes.ts';
-import { isExclusion } from '../../catalog/exclusion.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
 import { asBuffer } from '../../../src/base/bytes.ts';
 import { piecesIn } from '../indexes/entry-values.ts';

@@ -8,7 +8,7 @@ import type { Key } from '../../../src/base/span.ts';
 import type { FencedKey } from '../../../src/base/kv/kv-client.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { ordinalsIn, rowAt } from '../../catalog/inheritance-tree.ts';
+import { ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Row } from '../../types/datum.ts';
 import type { KeyRecheck } from '../constraints/key-rechecks.ts';
 import type { ReferentialActionHandler } from '../constraints/referential-actions.ts';

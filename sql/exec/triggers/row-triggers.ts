@@ -4,7 +4,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Deferral } from '../constraints/deferred-constraints.ts';
 import type { EventContext } from '../constraints/referential-work.ts';

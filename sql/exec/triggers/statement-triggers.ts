@@ -9,11 +9,11 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
-import { membersById } from '../../catalog/inheritance-tree.ts';
-import { generatedFrom } from '../../catalog/generated.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
-import { recordOf } from '../../catalog/row-types.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import { membersById } from '../../catalog/partitions/inheritance-tree.ts';
+import { generatedFrom } from '../../catalog/tables/generated.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
+import { recordOf } from '../../catalog/types/row-types.ts';
 import type { TriggerEvent, TriggerTiming } from '../../parser/ast/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ReferentialPorts } from '../constraints/referential-ports.ts';

@@ -1,7 +1,7 @@
 /** The interface through which data-modifying statements have the session run triggers. */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';

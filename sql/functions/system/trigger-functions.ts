@@ -1,6 +1,6 @@
 /** The built-in trigger functions. */
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';

@@ -2,11 +2,11 @@
 import { must } from '../../../src/base/assert.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { addressAt, dependency } from '../../catalog/dependencies.ts';
-import { OPERATOR_CLASS_LIST } from '../../catalog/operator-classes.ts';
+import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import type { ExtensionEntry } from '../../catalog/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
-import { removeExtension } from '../../schema/extensions.ts';
+import { removeExtension } from './extensions.ts';
 import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { noComment, noDependencies, nothing } from '../common-operations.ts';

@@ -2,10 +2,10 @@
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency, isSameAddress } from '../../catalog/dependencies.ts';
 import type { PolicyDescriptor, RowSecurity, TableDescriptor } from '../../catalog/descriptors.ts';
-import { conditionsIn } from '../../catalog/row-security.ts';
+import { conditionsIn } from '../../catalog/tables/row-security.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { IdMap, ObjectKind } from '../../ddl/object-kind.ts';
-import { changePoliciesOf } from '../../schema/policies.ts';
+import { changePoliciesOf } from './policies.ts';
 import type { Part } from '../common-operations.ts';
 import { describeDescriptor, partOperations, withoutPart, withPart } from '../common-operations.ts';
 import { onUses } from '../references.ts';

@@ -8,7 +8,7 @@ import type { Role } from '../../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
-import { rejectIfRoleInUse } from '../../schema/roles/role-changes.ts';
+import { rejectIfRoleInUse } from './role-changes.ts';
 import { noDependencies } from '../common-operations.ts';
 
 export const ROLE_KIND: ObjectKind<Role> = {

@@ -1,8 +1,8 @@
 /** Functions, procedures, aggregates, operators and casts as catalog objects. */
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
-import { calleeIds } from '../../catalog/derived-routines.ts';
-import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { routineSignature, usesOfRoutine } from '../../catalog/routines.ts';
+import { calleeIds } from '../../catalog/routines/derived-routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { routineSignature, usesOfRoutine } from '../../catalog/routines/routines.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -11,7 +11,7 @@ import {
   findSameSignature,
   removeRoutine,
   replaceRoutine,
-} from '../../schema/routines/stored-routines.ts';
+} from './stored-routines.ts';
 import { descriptorOperations } from '../common-operations.ts';
 import { onTypes, onUses } from '../references.ts';
 import { remapRoutine } from '../remap.ts';

@@ -2,15 +2,15 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
-import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines.ts';
-import { resolvedBodyOf, usesOfRoutine } from '../../catalog/routines.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
+import { resolvedBodyOf, usesOfRoutine } from '../../catalog/routines/routines.ts';
 import { isTemporaryId, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { withNamesInTxn } from '../../schema/names-in-txn.ts';
-import { resolveDefault, resolveStandardBody } from '../../schema/routines/create-routine.ts';
-import { SchemaEditor } from '../../schema/schema-change.ts';
+import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import { resolveDefault, resolveStandardBody } from './create-routine.ts';
+import { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 /** A text that no longer binds stays as it is, and reports its error when the routine is called. */
 export function* resolveStoredNames(asked: SchemaEditor, routine: RoutineDescriptor): Steps<void> {

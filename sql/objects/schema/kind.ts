@@ -7,11 +7,11 @@ import type { Ownable } from '../../catalog/descriptors.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { TEMPORARY_IDS, TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
-import type { SchemaEntry, TxnCatalog } from '../../catalog/txn-catalog.ts';
-import { withBuiltInSchemas } from '../../catalog/txn-catalog.ts';
+import type { SchemaEntry, TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { withBuiltInSchemas } from '../../catalog/store/txn-catalog.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
-import { forgetPrivileges } from '../../schema/roles/owners.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { forgetPrivileges } from '../role/owners.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 function* schemasIn(catalog: TxnCatalog): Steps<readonly SchemaEntry[]> {
   const temporary = { name: TEMPORARY_SCHEMA, oid: TEMPORARY_IDS.first };

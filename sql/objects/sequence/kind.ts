@@ -2,7 +2,7 @@
 import { addressAt } from '../../catalog/dependencies.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
-import { disown } from '../../schema/sequence-change.ts';
+import { disown } from './sequence-change.ts';
 import { descriptorOperations } from '../common-operations.ts';
 
 export const SEQUENCE_KIND: DescriptorKind<SequenceDescriptor> = {

@@ -4,10 +4,10 @@ import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, dependency } from '../../catalog/dependencies.ts';
 import type { Ownable, TableDescriptor } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import type { ColumnGroup } from '../../catalog/tuning.ts';
+import type { ColumnGroup } from '../../catalog/tables/tuning.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
-import { changeTable } from '../../schema/inheritance-links.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { changeTable } from '../table/partitions/inheritance-links.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Part } from '../common-operations.ts';
 import { partOperations, withoutPart, withPart } from '../common-operations.ts';
 

@@ -1,14 +1,14 @@
 /** TRUNCATE. */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { isPartitioned } from '../../catalog/inheritance-tree.ts';
-import { TableBuilder } from '../../catalog/table-builder.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { notSupported, SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Truncate } from '../../parser/ast/ast-change.ts';
-import { referencesTo, referencesToAncestors } from '../../schema/foreign-keys.ts';
-import { descendantsOf } from '../../schema/inheritance-links.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { referencesTo, referencesToAncestors } from './constraints/foreign-keys.ts';
+import { descendantsOf } from './partitions/inheritance-links.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 /**
  * Runs TRUNCATE by giving each table a new version with new, empty indexes. A transaction that read the old version

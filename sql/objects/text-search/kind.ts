@@ -1,12 +1,12 @@
 /** Text search configurations and dictionaries as catalog objects. */
-import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type {
   ConfigurationDescriptor,
   DictionaryDescriptor,
-} from '../../catalog/search-objects.ts';
+} from '../../catalog/types/search-objects.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
-import { rejectIfInStoredValues } from '../../schema/search-objects.ts';
+import { rejectIfInStoredValues } from './search-objects.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { descriptorOperations, requireFreePlace } from '../common-operations.ts';
 import { remapConfiguration } from '../remap.ts';

@@ -3,18 +3,14 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
-import { namesIn } from '../../catalog/index-parts.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import { namesIn } from '../../catalog/tables/index-parts.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { IdMap, ObjectKind } from '../../ddl/object-kind.ts';
-import { changeTable } from '../../schema/inheritance-links.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
-import type { Triggered } from '../../schema/triggers/stored-triggers.ts';
-import {
-  describeTrigger,
-  storedTriggers,
-  writeTriggers,
-} from '../../schema/triggers/stored-triggers.ts';
+import { changeTable } from '../table/partitions/inheritance-links.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import type { Triggered } from './stored-triggers.ts';
+import { describeTrigger, storedTriggers, writeTriggers } from './stored-triggers.ts';
 import type { Part } from '../common-operations.ts';
 import { partOperations, withoutPart, withPart } from '../common-operations.ts';
 import { onOriginal, onUses } from '../references.ts';

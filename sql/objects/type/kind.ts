@@ -2,12 +2,12 @@
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { typeOf } from '../../catalog/descriptors.ts';
-import { typeOrArray } from '../../catalog/row-types.ts';
+import { typeOrArray } from '../../catalog/types/row-types.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
-import { requireFreeTypeName } from '../../schema/user-types.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { requireFreeTypeName } from './user-types.ts';
 import { ENUM_ARRAY_OID_OFFSET, isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { descriptorOperations, noComment, noDependencies, nothing } from '../common-operations.ts';

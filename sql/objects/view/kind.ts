@@ -6,7 +6,7 @@ import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import { definitionOf } from '../../catalog/table-kinds.ts';
+import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
 import type { Part } from '../common-operations.ts';
 import {

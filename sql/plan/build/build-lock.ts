@@ -22,7 +22,7 @@ import { LockOperator } from '../../exec/operators/scan-operators.ts';
 import type { Contention, SkipLockedTarget } from '../../exec/operators/skip-locked-operator.ts';
 import { SkipLockedOperator } from '../../exec/operators/skip-locked-operator.ts';
 import { codecsOf, decodeInParentLayout } from '../../exec/tables/partition-routes.ts';
-import { isParent, tablesOf } from '../../catalog/inheritance-tree.ts';
+import { isParent, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { Compiled } from '../../compile/frame.ts';

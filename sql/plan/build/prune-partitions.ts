@@ -7,7 +7,7 @@ import type { ScalarFrame } from '../../compile/frame.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
-import { indexOfKey, partitionMapOf } from '../../catalog/partition-map.ts';
+import { indexOfKey, partitionMapOf } from '../../catalog/partitions/partition-map.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { frameOf } from '../../compile/row-expressions.ts';

@@ -60,10 +60,10 @@ import { isBeforeRow, pointTriggers, triggersOfChange } from '../points/point-tr
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import { createInheritanceWriter, treeOfChange } from './inheritance-writing.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { isTableOfView } from '../../catalog/triggered-views.ts';
+import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 
 export interface ChangeNode {

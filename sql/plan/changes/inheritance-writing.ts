@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Change } from '../../algebra/change.ts';
-import type { Member } from '../../catalog/inheritance-tree.ts';
+import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Frame } from '../frame.ts';
 import { txnOf } from '../frame.ts';
 import type { RowShapes } from '../../exec/constraints/constraint-details.ts';

@@ -11,7 +11,7 @@ import type { InsertChange } from '../../algebra/change.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { mayWait, someScalar, waitsItself } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { isCheckedAfterwards } from '../../catalog/exclusion.ts';
+import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { pointFrame, txnOf } from '../frame.ts';

@@ -3,7 +3,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { Frame } from '../frame.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { fireInOrder } from '../../exec/triggers/row-triggers.ts';

@@ -7,7 +7,7 @@ import { databasesOf } from '../../catalog/roles/databases.ts';
 import { ownedObject, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
-import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
 import type { CatalogContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 

@@ -5,7 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { EXTENSIONS } from '../../schema/extensions.ts';
+import { EXTENSIONS } from '../../objects/extension/extensions.ts';
 import { rowMaker } from '../../catalog/system/system-row.ts';
 import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import { socketAddress } from '../../functions/system/socket-address.ts';
@@ -47,7 +47,7 @@ import {
   resetStatementStats,
 } from '../stats/statement-stats-rows.ts';
 import { conflictStatsRows, resetConflictStats } from '../stats/conflict-stats-rows.ts';
-import { PG_STAT_STATEMENTS } from '../../schema/stat-statements-extension.ts';
+import { PG_STAT_STATEMENTS } from '../../objects/extension/stat-statements-extension.ts';
 import { INT8, OID } from '../../types/sql-type.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { catalogProblemRows } from '../catalog-check.ts';

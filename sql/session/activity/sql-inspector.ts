@@ -9,7 +9,7 @@ import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../../src/base
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { LockParty } from '../../../src/base/kv/lock-queue.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
-import { newestAnywhere } from '../../catalog/txn-catalog.ts';
+import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import type { NodeDatabases } from '../node/node-databases.ts';

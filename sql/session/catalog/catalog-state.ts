@@ -6,22 +6,22 @@ import type { Counters } from '../../../src/base/counters.ts';
 import type { LongWork } from '../../../src/base/long-work.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { KvRow } from '../../../src/base/kv/kv-client.ts';
-import type { CatalogCache } from '../../catalog/catalog-cache.ts';
-import { seenFrom } from '../../catalog/catalog-cache.ts';
-import type { CatalogView } from '../../catalog/catalog-changes.ts';
-import { FIRST_KEYS, idOfDescriptorKey } from '../../catalog/catalog-keys.ts';
-import type { DecodedDescriptor } from '../../catalog/decoded-descriptors.ts';
-import { encodeDescriptor } from '../../catalog/descriptor-codec.ts';
+import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
+import { seenFrom } from '../../catalog/store/catalog-cache.ts';
+import type { CatalogView } from '../../catalog/store/catalog-changes.ts';
+import { FIRST_KEYS, idOfDescriptorKey } from '../../catalog/store/catalog-keys.ts';
+import type { DecodedDescriptor } from '../../catalog/store/decoded-descriptors.ts';
+import { encodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import {
   TEMPORARY_IDS,
   TEMPORARY_SCHEMA_DISPLAY_NAME,
 } from '../../catalog/temporary/temporary-ids.ts';
-import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
-import { LayeredMap } from '../../introspection/layered-map.ts';
-import type { CatalogLists } from '../../introspection/schema-snapshot.ts';
-import { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { LayeredMap } from '../../pg-catalog/layered-map.ts';
+import type { CatalogLists } from '../../pg-catalog/schema-snapshot.ts';
+import { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 
 /** Number of descriptors that are applied to a snapshot in one step, without yielding. */
 const APPLIED_AT_ONCE = 500;

@@ -5,11 +5,11 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Counters } from '../../../src/base/counters.ts';
 import type { LongWork } from '../../../src/base/long-work.ts';
-import type { SystemTables } from '../../introspection/system-catalog.ts';
-import { LatestTables, SystemCatalog } from '../../introspection/system-catalog.ts';
-import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { SystemTables } from '../../pg-catalog/system-catalog.ts';
+import { LatestTables, SystemCatalog } from '../../pg-catalog/system-catalog.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { LruCache } from '../node/lru-cache.ts';
-import type { CatalogCache } from '../../catalog/catalog-cache.ts';
+import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { CatalogState, StatePorts } from './catalog-state.ts';
 import { readState } from './catalog-state.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';

@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { PrivilegesPort } from '../../binder/access/access-log.ts';
-import { FIRST_OBJECT_ID } from '../../catalog/catalog-keys.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import type { CatalogNames, FindCollation, FindType } from '../../catalog/catalog-names.ts';
 import { CatalogMiss, EXTENSIONS_KEY } from '../../catalog/catalog-names.ts';
 import type {
@@ -14,7 +14,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { asRelation, collationOfDescriptor } from '../../catalog/descriptors.ts';
-import { readDescendants } from '../../catalog/inheritance-tree.ts';
+import { readDescendants } from '../../catalog/partitions/inheritance-tree.ts';
 import { keyName, keyNameOf } from '../../catalog/namespaces.ts';
 import { databaseNamed } from '../../catalog/roles/databases.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
@@ -23,18 +23,18 @@ import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
-import type { RoutineDescriptor } from '../../catalog/routines.ts';
-import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../../catalog/row-types.ts';
-import type { FindConfiguration } from '../../catalog/search-objects.ts';
-import { asConfiguration } from '../../catalog/search-objects.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { systemTypeOfOid, typeOfDescriptor, typeOrArray } from '../../catalog/types/row-types.ts';
+import type { FindConfiguration } from '../../catalog/types/search-objects.ts';
+import { asConfiguration } from '../../catalog/types/search-objects.ts';
 import {
   systemRelationAfterPath,
   systemRelationInPath,
 } from '../../catalog/system/system-table.ts';
 import { isTemporary, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
-import type { ExtensionEntry } from '../../catalog/txn-catalog.ts';
-import { TxnCatalog } from '../../catalog/txn-catalog.ts';
-import { NO_TYPES, isBuiltInType } from '../../catalog/type-names.ts';
+import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { NO_TYPES, isBuiltInType } from '../../catalog/types/type-names.ts';
 import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';

@@ -26,7 +26,7 @@ import type { BlockStatement } from './block-statement.ts';
 import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { newestIn } from '../../catalog/txn-catalog.ts';
+import { newestIn } from '../../catalog/store/txn-catalog.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;

@@ -5,7 +5,7 @@
  */
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { READ_SITES_KEY } from '../../catalog/catalog-keys.ts';
+import { READ_SITES_KEY } from '../../catalog/store/catalog-keys.ts';
 import { readJson, writeJson } from '../../statistics/table-maintenance.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
 import type { LearnedReads, ReadSite } from './learned-reads.ts';

@@ -5,7 +5,7 @@
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { CatalogObjectNames } from '../../introspection/object-names.ts';
+import { CatalogObjectNames } from '../../pg-catalog/lookups/object-names.ts';
 import { EvaluationWait, evaluationRecord, once } from '../../exec/evaluation-wait.ts';
 import type {
   AdvisoryHooks,
@@ -44,7 +44,7 @@ import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
-import type { RoutineCall } from '../../catalog/routines.ts';
+import type { RoutineCall } from '../../catalog/routines/routines.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { areIdentical } from '../../types/identity.ts';

@@ -6,13 +6,13 @@
  * many other states are idle. Sessions of a dropped database are terminated.
  */
 import { run } from '../../../src/base/steps.ts';
-import { CatalogCache } from '../../catalog/catalog-cache.ts';
+import { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { databaseWithOid, databasesOf } from '../../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
-import type { AutoStatistics, TableStatistics } from '../../catalog/statistics.ts';
-import { newestAnywhere } from '../../catalog/txn-catalog.ts';
+import type { AutoStatistics, TableStatistics } from '../../catalog/tables/statistics.ts';
+import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { KnownDatabases, SharedState } from './shared-state.ts';
 

@@ -1,8 +1,8 @@
 /** The state that the sessions of a node share. */
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import type { CatalogCache } from '../../catalog/catalog-cache.ts';
-import type { ObjectIds } from '../../schema/object-ids.ts';
+import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
+import type { ObjectIds } from '../../ddl/object-ids.ts';
 import type { LeaderRunBackoff } from '../run/row-program.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 import type { RunQueue } from '../../exec/run-queue.ts';

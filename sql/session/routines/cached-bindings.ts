@@ -10,7 +10,7 @@ import { BindContext } from '../../binder/bind-context.ts';
 import { ParameterTypes } from '../../binder/parameters.ts';
 import { bindQuery } from '../../binder/queries/query.ts';
 import type { Variables } from '../../binder/variables.ts';
-import type { CatalogMark } from '../../catalog/txn-catalog.ts';
+import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import { checkerOf } from '../../compile/row-expressions.ts';
 import { internalError, notSupported } from '../../errors/sql-error.ts';
 import type { Plan } from '../../plan/statement-planner.ts';

@@ -5,7 +5,7 @@ import type { Datum } from '../../types/datum.ts';
 import type { Firing, TriggerHost } from '../../exec/triggers/trigger-host.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
-import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines.ts';
+import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { RoutineHost } from '../../routines/host.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

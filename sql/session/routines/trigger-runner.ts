@@ -4,7 +4,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
-import type { TriggerDescriptor } from '../../catalog/routines.ts';
+import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';

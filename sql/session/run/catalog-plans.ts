@@ -2,7 +2,7 @@
  * Lets a transaction that has changed the schema use the node's plan cache for queries that name only built-in objects.
  * Migrations repeat such catalog queries after every step, and planning them costs more than running them.
  */
-import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 
 /** The plans that were made without looking up any user-defined object. */

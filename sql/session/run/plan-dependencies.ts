@@ -1,8 +1,8 @@
 /** Decides whether a cached plan, or a cached binding in a routine, is still valid for the catalog. */
-import type { CatalogCache } from '../../catalog/catalog-cache.ts';
+import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import type { TableStatistics } from '../../catalog/statistics.ts';
+import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 
 /** The parts of the catalog cache that determine whether a plan is still valid. */
 export type PlanBasis = Pick<

@@ -10,7 +10,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Query } from '../../parser/ast/ast.ts';
-import { hasIndexWithLiterals } from '../../catalog/index-parts.ts';
+import { hasIndexWithLiterals } from '../../catalog/tables/index-parts.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import type { LiftedStatement } from '../../parser/literals.ts';
 import type { Datum } from '../../types/datum.ts';

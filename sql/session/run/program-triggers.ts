@@ -15,7 +15,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';
-import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines.ts';
+import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { evaluating, evaluatingWhile, firstResult, waitFor } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';

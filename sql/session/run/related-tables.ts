@@ -11,7 +11,7 @@ import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
-import { defaultSqlOf } from '../../catalog/embedded-types.ts';
+import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 

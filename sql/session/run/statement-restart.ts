@@ -13,7 +13,7 @@ import type { KvMark } from '../../../src/base/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CatalogMark } from '../../catalog/txn-catalog.ts';
+import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
 import { cancellationOf } from '../../../src/base/cancellation.ts';

@@ -3,7 +3,7 @@
  * table than in other sessions. Creating or dropping a temporary object invalidates no plan of another session, and
  * only those of this session that involve its name.
  */
-import type { CatalogCache } from '../../catalog/catalog-cache.ts';
+import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { keyNameOf } from '../../catalog/namespaces.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';

@@ -8,7 +8,7 @@ import { SizedCache } from './cache-memory.ts';
 import { isReady } from './plan-cache.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 
 const TEXTS_MAX = 1024;
 /** ORMs name every column, so their statements are long. */

@@ -5,7 +5,7 @@
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
 import { TransactionBlock } from '../transaction/transaction-block.ts';
-import { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';

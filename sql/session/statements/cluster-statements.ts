@@ -5,7 +5,7 @@
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
-import { clusterReplicaCountOf } from '../../schema/storage-parameters.ts';
+import { clusterReplicaCountOf } from '../../objects/table/storage-parameters.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';

@@ -1,8 +1,8 @@
 /** SET CONSTRAINTS. */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { isPartition } from '../../catalog/inheritance-tree.ts';
-import type { SchemaSnapshot } from '../../introspection/schema-snapshot.ts';
+import { isPartition } from '../../catalog/partitions/inheritance-tree.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TimedConstraint } from '../../exec/constraints/deferred-constraints.ts';

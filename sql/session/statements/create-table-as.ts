@@ -11,7 +11,7 @@ import type { Query } from '../../parser/ast/ast.ts';
 import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
-import { createTableOf } from '../../schema/table-of-query.ts';
+import { createTableOf } from '../../objects/table/table-of-query.ts';
 import { runSchemaChange } from './schema-changes.ts';
 
 export function* createTableAs(

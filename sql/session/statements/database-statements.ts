@@ -9,8 +9,8 @@ import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileg
 import { ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
-import { changeDatabase } from '../../schema/databases/database-changes.ts';
-import type { SchemaEditor } from '../../schema/schema-change.ts';
+import { changeDatabase } from '../../objects/database/database-changes.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { notAllowed } from '../activity/backend-signals.ts';
 import type { ReportedSession } from '../activity/peer-sessions.ts';
 import { allNodes, signalElsewhere, signalHere } from '../activity/peer-sessions.ts';

@@ -4,9 +4,9 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { NamedBuild } from '../../schema/index-build.ts';
-import { BuildLock, abandonIndex, publishIndex } from '../../schema/index-build.ts';
-import { newestById } from '../../catalog/txn-catalog.ts';
+import type { NamedBuild } from '../../objects/table/indexes/index-build.ts';
+import { BuildLock, abandonIndex, publishIndex } from '../../objects/table/indexes/index-build.ts';
+import { newestById } from '../../catalog/store/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { fillIndex } from '../../exec/indexes/index-filler.ts';

@@ -3,14 +3,14 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
-import { isPartitioned, readDescendants } from '../../catalog/inheritance-tree.ts';
+import { isPartitioned, readDescendants } from '../../catalog/partitions/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Analyze, Vacuum } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
 import { resolveMaintenanceTargets, withCatalog } from '../catalog/table-lookup.ts';
 import { mayMaintain, owns, ownsDatabase } from './privilege-checks.ts';
 import type { Job, RunMode } from '../run/job.ts';
-import { analyzeRelations } from '../../schema/analyze.ts';
+import { analyzeRelations } from '../../objects/table/analyze.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { runSchemaChange } from './schema-changes.ts';
 

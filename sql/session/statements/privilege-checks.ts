@@ -8,7 +8,7 @@ import { requirePrivilege, relationPrivileges } from '../../catalog/roles/relati
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { ownedObject, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { CHECKPOINT } from '../../catalog/roles/roles-descriptor.ts';
-import { isFilteredByRowSecurity } from '../../catalog/row-security.ts';
+import { isFilteredByRowSecurity } from '../../catalog/tables/row-security.ts';
 import { functionOf } from '../../catalog/system/function-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

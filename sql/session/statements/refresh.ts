@@ -11,7 +11,7 @@ import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
 import type { Refresh } from '../../parser/ast/ast-maintenance.ts';
 import type { Query } from '../../parser/ast/ast.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import { selectOf } from '../../schema/create-view.ts';
+import { selectOf } from '../../objects/view/create-view.ts';
 import { execPorts, lockOptions } from '../run/execution.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
 import { restarting } from '../run/statement-restart.ts';
@@ -22,7 +22,7 @@ import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { nameRemover } from '../../binder/named-oids.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowStream } from '../run/row-stream.ts';
-import { materialize } from '../../schema/materialized-views.ts';
+import { materialize } from '../../objects/view/materialized-views.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import type { Runner } from './runner.ts';
 

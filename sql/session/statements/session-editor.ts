@@ -8,8 +8,8 @@ import type { ReferentialWork } from '../../exec/constraints/referential-work.ts
 import { Yielder } from '../../exec/operator.ts';
 import { TableRewrite } from '../../exec/tables/table-rewrite.ts';
 import { KINDS } from '../../objects/all-kinds.ts';
-import type { NamedBuild } from '../../schema/index-build.ts';
-import { SchemaEditor } from '../../schema/schema-change.ts';
+import type { NamedBuild } from '../../objects/table/indexes/index-build.ts';
+import { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { parseTimestamptz } from '../../types/datetime/temporal-parse.ts';
 import { checkBody } from '../routines/routine-statements.ts';
 import { execPorts, schemaLockOptions } from '../run/execution.ts';

@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { FindType } from '../../catalog/catalog-names.ts';
-import { resolveTypeName } from '../../catalog/type-names.ts';
+import { resolveTypeName } from '../../catalog/types/type-names.ts';
 import { withModifier, UNKNOWN } from '../../types/sql-type.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

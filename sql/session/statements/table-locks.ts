@@ -16,7 +16,7 @@ import { requireLockPrivilege } from './privilege-checks.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
 import { findTable } from '../catalog/table-lookup.ts';
 import { requireTransactionBlock } from './block-checks.ts';
-import { childIdsOf } from '../../catalog/inheritance-tree.ts';
+import { childIdsOf } from '../../catalog/partitions/inheritance-tree.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */
 const STRENGTHS: Readonly<Record<string, LockStrength>> = {

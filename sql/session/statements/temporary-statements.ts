@@ -1,7 +1,7 @@
 /** Drops the temporary tables that were created with ON COMMIT DROP. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
-import { dropObjects } from '../../schema/drop-objects.ts';
+import { dropObjects } from '../../objects/drop-statement.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { makeEditor } from './session-editor.ts';

@@ -14,7 +14,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
 import { DeferredConstraints } from '../../exec/constraints/deferred-constraints.ts';
-import type { TxnCatalog } from '../../catalog/txn-catalog.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
 import type { BlockLog } from '../conflicts/block-log.ts';
 import type { StatementAdvisor } from '../conflicts/statement-advisor.ts';

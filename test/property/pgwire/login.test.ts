@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../../src/base/steps.ts';
 import { parseHba } from '../../../src/app/pgwire/login/hba-file.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import { verifierOf } from '../../../sql/schema/roles/passwords.ts';
+import { verifierOf } from '../../../sql/objects/role/passwords.ts';
 import { ScramExchange, parseVerifier } from '../../../sql/session/login/scram.ts';
 import { RawClient } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';

@@ -5,7 +5,7 @@
  */
 import fc from 'fast-check';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { TableStatistics } from '../../../sql/catalog/statistics.ts';
+import type { TableStatistics } from '../../../sql/catalog/tables/statistics.ts';
 import * as sampling from '../../../sql/exec/tables/table-sample.ts';
 import * as decorrelation from '../../../sql/optimize/decorrelate.ts';
 import * as optimizer from '../../../sql/optimize/optimizer.ts';

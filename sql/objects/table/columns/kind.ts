@@ -9,13 +9,13 @@ import type {
   TableDescriptor,
 } from '../../../catalog/descriptors.ts';
 import { columnsByName, isOwnable, ownedSequenceIds } from '../../../catalog/descriptors.ts';
-import { namesIn } from '../../../catalog/index-parts.ts';
+import { namesIn } from '../../../catalog/tables/index-parts.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
-import { alterTableById } from '../../../schema/alteration.ts';
-import { viewsNeeding } from '../../../schema/indirect-readers.ts';
-import { changeTable } from '../../../schema/inheritance-links.ts';
-import type { SchemaEditor } from '../../../schema/schema-change.ts';
+import { alterTableById } from '../alteration.ts';
+import { viewsNeeding } from '../../../ddl/indirect-readers.ts';
+import { changeTable } from '../partitions/inheritance-links.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import type { Part } from '../../common-operations.ts';
 import {
   describeDescriptor,

@@ -14,7 +14,7 @@ import { engineSizesOn } from '../../../../cluster/space/disk-shares.ts';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';
-import { GarbageSweeper } from '../../../../sql/schema/garbage-sweeper.ts';
+import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { checkCatalogs } from '../../../../sql/session/catalog-check.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
 import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';

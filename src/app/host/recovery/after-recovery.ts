@@ -9,7 +9,7 @@ import type { Key } from '../../../base/span.ts';
 import type { Logger } from '../../../base/env/env.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';
-import { renewFences } from '../../../../sql/schema/renew-fences.ts';
+import { renewFences } from '../../../../sql/ddl/renew-fences.ts';
 import { replaceFile } from '../directory/node-file.ts';
 
 const FILE = 'recovered';

@@ -20,8 +20,8 @@ import {
   FIRST_OBJECT_ID,
   ID_COUNTER_KEY,
   isDescriptorKey,
-} from '../../../../sql/catalog/catalog-keys.ts';
-import { decodeDescriptor } from '../../../../sql/catalog/descriptor-codec.ts';
+} from '../../../../sql/catalog/store/catalog-keys.ts';
+import { decodeDescriptor } from '../../../../sql/catalog/store/descriptor-codec.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../../storage/engine/level-engine.ts';
 import { LevelFiles } from '../../../../storage/engine/level-files.ts';

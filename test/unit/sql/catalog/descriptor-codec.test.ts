@@ -1,7 +1,10 @@
 /** Checks that a descriptor written by a later version is rejected, with an error for the statement that needs it. */
 import { expect, it } from 'vitest';
-import { decodeDescriptor, encodeDescriptor } from '../../../../sql/catalog/descriptor-codec.ts';
-import { TableBuilder } from '../../../../sql/catalog/table-builder.ts';
+import {
+  decodeDescriptor,
+  encodeDescriptor,
+} from '../../../../sql/catalog/store/descriptor-codec.ts';
+import { TableBuilder } from '../../../../sql/catalog/tables/table-builder.ts';
 import { INT4 } from '../../../../sql/types/sql-type.ts';
 
 function bytesWith(change: (text: string) => string): Uint8Array {

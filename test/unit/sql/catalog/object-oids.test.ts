@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { run } from '../../../../src/base/steps.ts';
-import { decodeDescriptor, encodeDescriptor } from '../../../../sql/catalog/descriptor-codec.ts';
+import {
+  decodeDescriptor,
+  encodeDescriptor,
+} from '../../../../sql/catalog/store/descriptor-codec.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 import { schemaBench } from '../../../support/sql-schema.ts';

@@ -1,6 +1,6 @@
 /** Checks that a catalog query after a schema change does work for the changed objects, and not for the whole schema. */
 import { beforeAll, expect, it, vi } from 'vitest';
-import { SortedRows } from '../../../../sql/introspection/sorted-rows.ts';
+import { SortedRows } from '../../../../sql/pg-catalog/sorted-rows.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import type { Harness } from '../../../support/sql-harness.ts';

@@ -1,8 +1,8 @@
 /** More drop records than fit in one request. The test purges them while some nodes do not respond. */
 import { expect, it, vi } from 'vitest';
-import { garbageKey } from '../../../../sql/catalog/catalog-keys.ts';
-import { encodeGarbage } from '../../../../sql/catalog/descriptor-codec.ts';
-import { GarbageSweeper } from '../../../../sql/schema/garbage-sweeper.ts';
+import { garbageKey } from '../../../../sql/catalog/store/catalog-keys.ts';
+import { encodeGarbage } from '../../../../sql/catalog/store/descriptor-codec.ts';
+import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { nodeId } from '../../../../src/base/ids.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 

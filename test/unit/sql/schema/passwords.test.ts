@@ -2,7 +2,7 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { run } from '../../../../src/base/steps.ts';
-import { verifierOf } from '../../../../sql/schema/roles/passwords.ts';
+import { verifierOf } from '../../../../sql/objects/role/passwords.ts';
 
 const SALT = Uint8Array.from({ length: 16 }, (_, i) => i * 7);
 

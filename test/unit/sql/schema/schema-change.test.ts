@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { run } from '../../../../src/base/steps.ts';
-import { GarbageSweeper } from '../../../../sql/schema/garbage-sweeper.ts';
-import { CatalogCache } from '../../../../sql/catalog/catalog-cache.ts';
+import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
+import { CatalogCache } from '../../../../sql/catalog/store/catalog-cache.ts';
 import { TableWriter } from '../../../../sql/exec/tables/table-writer.ts';
 import { codecOf } from '../../../../sql/exec/tables/table-codec.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';

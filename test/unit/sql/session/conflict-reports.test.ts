@@ -3,7 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ReadSet } from '../../../../cluster/gateway/read-set.ts';
 import { ConflictStats } from '../../../../sql/session/stats/conflict-stats.ts';
 import { must } from '../../../../src/base/assert.ts';
-import { FIRST_KEYS } from '../../../../sql/catalog/catalog-keys.ts';
+import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { tableSpan } from '../../../../src/base/kv/keyspace.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Cluster, Session } from '../../../../src/testing/index.ts';

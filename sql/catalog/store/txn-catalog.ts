@@ -1,0 +1,791 @@
+/**
+ * The catalog of a database as one transaction sees it.
+ *
+ * Until the transaction changes the schema, names are resolved from the node's cache or by a short separate read. An
+ * ordinary transaction therefore never has the catalog in its read set. Instead, each table's schema fence verifies
+ * that the descriptor is current. After the transaction changes the schema, or encounters a version other than the
+ * newest, all lookups read within the transaction.
+ *
+ * The absence of a name is never cached beyond the statement's own reads, so an object that another node has just
+ * created is found. Temporary objects come from the session's store, and changing them does not count as a schema
+ * change.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { FIRST_DATABASE } from '../../functions/system/databases.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
+import { CatalogCache, seenFrom } from './catalog-cache.ts';
+import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
+import { changedIds } from './catalog-changes.ts';
+import type { CatalogPart } from './catalog-keys.ts';
+import {
+  DatabaseKeys,
+  FIRST_KEYS,
+  FIRST_OBJECT_ID,
+  databaseKey,
+  owningDatabaseKey,
+} from './catalog-keys.ts';
+import type { NameEntry } from './descriptor-codec.ts';
+import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
+import type { Descriptor } from '../descriptors.ts';
+import { derivedSchemaOid } from '../tables/part-oids.ts';
+import { rolesIn } from '../roles/databases.ts';
+import type { RolePrivileges } from '../roles/role-privileges.ts';
+import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
+import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snapshot-privileges.ts';
+import type { GraphState } from './schema-version.ts';
+import { encodeSchemaVersion, graphStateOf } from './schema-version.ts';
+import { SHARED_CLASSES } from '../system/oids.ts';
+import { checkTemporarySchema, requirePermanentSchema } from '../temporary/temporary-checks.ts';
+import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from '../temporary/temporary-ids.ts';
+import type { TemporaryStore } from '../temporary/temporary-store.ts';
+import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary/type-refresh.ts';
+
+/** Schemas that always exist. */
+export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
+/**
+ * The schema that every database starts with. It has no stored entry at first, so dropping it stores the marker
+ * `DROPPED`.
+ */
+export const FIRST_SCHEMA = 'public';
+const DROPPED = 'dropped';
+
+export interface SchemaEntry {
+  readonly name: string;
+  readonly oid: number;
+  readonly comment?: string | undefined;
+  /** True for the marker of a dropped `public` schema, which would otherwise exist implicitly. */
+  readonly isDropped?: boolean;
+}
+
+const BUILT_IN_SCHEMAS: readonly SchemaEntry[] = [
+  { name: 'pg_catalog', oid: 11 },
+  { name: 'public', oid: 2200, comment: 'standard public schema' },
+  { name: 'information_schema', oid: 13207 },
+];
+
+/** Returns the schemas that exist, given the stored entries. A built-in schema always has its fixed OID. */
+export function withBuiltInSchemas(stored: readonly SchemaEntry[]): readonly SchemaEntry[] {
+  const builtIn = BUILT_IN_SCHEMAS.map((schema): SchemaEntry => {
+    const said = stored.find(({ name }) => name === schema.name);
+    return said === undefined ? schema : { ...said, oid: schema.oid };
+  });
+  const others = stored.filter(({ name }) => builtIn.every((each) => each.name !== name));
+  return [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);
+}
+
+export interface ExtensionEntry {
+  readonly name: string;
+  readonly oid: number;
+  readonly schema: string;
+}
+
+/** A comment on an object, identified by the object's OID and the OID of its catalog table. */
+export interface CatalogComment {
+  readonly catalog: number;
+  readonly object: number;
+  readonly text: string | undefined;
+}
+
+export interface CatalogMark {
+  readonly changes: readonly Descriptor[];
+  readonly dropped: readonly number[];
+  readonly writes: CatalogWrite | undefined;
+  readonly hasChanged: boolean;
+}
+
+export interface NamedDescriptor {
+  readonly kind: NameEntry['kind'];
+  /** The named object or, if the name is that of an index, its table. */
+  readonly descriptor: Descriptor;
+}
+
+export interface PlacedDescriptor {
+  /** The OID of the database that contains the descriptor. */
+  readonly database: number;
+  readonly descriptor: Descriptor;
+}
+
+const READ_BYTES = 1 << 20;
+
+interface Caller {
+  readonly signal: AbortSignal;
+  /** The session's temporary objects. Absent if the caller is not a session. */
+  readonly temporary?: TemporaryStore;
+  /** The privileges that limit what an old snapshot exposes (snapshot-privileges.ts). If absent, there is no limit. */
+  readonly clientPrivileges?: RolePrivileges | undefined;
+  /** Called for each object that is read or written, so that every loop over the catalog yields. */
+  pauseIfDue?(): Promise<void> | undefined;
+}
+
+export class TxnCatalog {
+  #txn: SessionTxn;
+  readonly #kv: KvClient;
+  readonly #cache: CatalogCache;
+  /**
+   * The caller's `signal` cancels reads outside the transaction. It is read on each use, because it is replaced after
+   * every cancellation.
+   */
+  readonly #caller: Caller;
+  /** The descriptors that this transaction has written, oldest first. The last one for an id wins. */
+  #changes: readonly Descriptor[] = [];
+  #dropped: readonly number[] = [];
+  #writes: CatalogWrite | undefined;
+  #hasChanged = false;
+  #isAtSnapshot = false;
+  #isGraphFinal = false;
+  /** True if the transaction reads AS OF SYSTEM TIME. */
+  readonly #isHistorical: boolean;
+  /** Caches the descriptors that were read or written within the transaction. */
+  #local = new Map<number, Descriptor | undefined>();
+  #localNames = new Map<Key, NameEntry | undefined>();
+
+  constructor(txn: SessionTxn, kv: KvClient, cache: CatalogCache, caller: Caller, isPast = false) {
+    this.#isHistorical = isPast;
+    this.#txn = txn;
+    this.#kv = kv;
+    this.#cache = cache;
+    this.#caller = caller;
+  }
+
+  /** The OID of the database. */
+  get database(): number {
+    return this.#cache.database;
+  }
+
+  get keys(): DatabaseKeys {
+    return this.#cache.keys;
+  }
+
+  /** Returns the catalog of another database, for reading within the same transaction. */
+  ofDatabase(database: number): TxnCatalog {
+    const { signal } = this.#caller;
+    const caller = { signal, pauseIfDue: () => this.#caller.pauseIfDue?.() };
+    return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), caller);
+  }
+
+  /** Switches to a wrapper of the same transaction that also covers the session's temporary objects. */
+  switchTxn(txn: SessionTxn): void {
+    this.#txn = txn;
+  }
+
+  get temporary(): TemporaryStore | undefined {
+    return this.#caller.temporary;
+  }
+
+  newTemporaryId(): number {
+    return must(this.temporary).newId();
+  }
+
+  /**
+   * True if the transaction has changed the schema or reads an older one. Its plans must then not be shared with other
+   * transactions.
+   */
+  get isPrivate(): boolean {
+    return this.#hasChanged || this.#isAtSnapshot;
+  }
+
+  get hasChanged(): boolean {
+    return this.#hasChanged;
+  }
+
+  /** Makes later lookups read the catalog at the transaction's snapshot. */
+  useSnapshot(): void {
+    this.#isAtSnapshot = true;
+    this.refresh();
+  }
+
+  get isAtSnapshot(): boolean {
+    return this.#isAtSnapshot;
+  }
+
+  /** Returns to the newest catalog, after the transaction's snapshot has moved to the present. */
+  useNewest(): void {
+    this.#isAtSnapshot = false;
+    this.refresh();
+  }
+
+  /** Clears the cache of lookups made within the transaction, whose results may have changed. */
+  refresh(): void {
+    this.#local = new Map();
+    this.#localNames = new Map();
+  }
+
+  /** Resolves a name to the object in the first of `schemas` that has it. */
+  *inPath(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
+    const own = this.temporary?.byName(name);
+    const at = own === undefined ? -1 : schemas.indexOf(TEMPORARY_SCHEMA);
+    if (at >= 0)
+      return (
+        (yield* this.inPath(schemas.slice(0, at), name)) ?? (yield* this.#withCurrentTypes(own))
+      );
+    if (!this.isPrivate) return yield* this.newestInPath(schemas, name);
+    const found = yield* this.#readAtSnapshot(this.#firstNamed(schemas, name));
+    return found && (yield* this.#withCurrentPrivileges(found.id, found, 'by name'));
+  }
+
+  /**
+   * Applies current privileges to a descriptor from an old snapshot. Every lookup for a statement passes through here,
+   * so revoked privileges never apply.
+   */
+  *#withCurrentPrivileges(
+    id: number,
+    then: Descriptor | undefined,
+    how: 'by name' | 'by id',
+  ): Steps<Descriptor | undefined> {
+    const privileges = this.#isAtSnapshot ? this.#caller.clientPrivileges : undefined;
+    if (privileges === undefined) return then;
+    if (this.#dropped.includes(id) || this.#changes.some((each) => each.id === id)) return then;
+    const now = yield* this.newestById(id);
+    if (then !== undefined && how === 'by name') requireCurrentSchemaUsage(then, now, privileges);
+    return withCurrentPrivileges(then, now, { privileges, isPast: this.#isHistorical });
+  }
+
+  /**
+   * Runs a catalog read at the snapshot. Unless the transaction has changed the schema, the read stays out of the read
+   * set, like a cache hit. The schema fences verify that the result is valid.
+   */
+  *#readAtSnapshot<T>(read: Steps<T>): Steps<T> {
+    if (this.#hasChanged) return yield* read;
+    const { readCount } = this.#txn;
+    const found = yield* read;
+    this.#txn.forgetReads({ readCount });
+    this.refresh();
+    return found;
+  }
+
+  /**
+   * Resolves a name to the newest descriptor, regardless of the transaction's snapshot. The transaction's own
+   * uncommitted changes take precedence and are flagged by `isOwn`. Used for sequences, which are not transactional.
+   */
+  *newestOrUncommitted(
+    schemas: readonly string[],
+    name: string,
+  ): Steps<{ readonly descriptor: Descriptor; readonly isOwn: boolean } | undefined> {
+    const meant = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
+    if (meant !== undefined && isTemporary(meant)) return { descriptor: meant, isOwn: true };
+    const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
+    if (this.#hasChanged && own === undefined) return undefined;
+    if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
+      return { descriptor: own, isOwn: true };
+    }
+    const descriptor = yield* this.newestInPath(own === undefined ? schemas : [own.schema], name);
+    return descriptor === undefined ? undefined : { descriptor, isOwn: false };
+  }
+
+  /**
+   * Resolves a name to the newest descriptor in the first of `schemas` that has it. Uses the node's cache if possible.
+   */
+  *newestInPath(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
+    const cache = this.#cache;
+    const known = cache.inPath(schemas, name);
+    if (known !== undefined) return known;
+    const { epoch } = cache;
+    for (const schema of schemas) {
+      if (schema === TEMPORARY_SCHEMA) continue;
+      const found = cache.byName(schema, name) ?? (yield* this.#lookUp(schema, name));
+      if (found === undefined) continue;
+      cache.putInPath(schemas, found, epoch);
+      return found;
+    }
+    return undefined;
+  }
+
+  /** Reads and caches the newest descriptor with this name. Returns undefined for the name of an index. */
+  *#lookUp(schema: string, name: string): Steps<Descriptor | undefined> {
+    const found = yield* this.newestByName(schema, name);
+    if (found === undefined || found.kind === 'index') return undefined;
+    this.#cache.put(found.descriptor);
+    return found.descriptor;
+  }
+
+  *#firstNamed(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
+    for (const schema of schemas) {
+      const found = yield* this.#named(schema, name);
+      if (found !== undefined && found.kind !== 'index') return found.descriptor;
+    }
+    return undefined;
+  }
+
+  /** Reads the newest descriptor with this name in a separate transaction, bypassing the cache. */
+  *newestByName(schema: string, name: string): Steps<NamedDescriptor | undefined> {
+    const reader = this.#kv.begin({ txnMaxBytes: READ_BYTES, signal: this.#caller.signal });
+    try {
+      const bytes = yield* wait(reader.get(this.keys.name(schema, name), undefined));
+      if (bytes === undefined) return undefined;
+      const entry = decodeName(bytes);
+      const descriptor = yield* readDescriptor(reader, this.#cache, entry.id);
+      return descriptor === undefined ? undefined : { kind: entry.kind, descriptor };
+    } finally {
+      reader.rollback();
+    }
+  }
+
+  /** Updates the types embedded in a temporary table to their current definitions (see type-refresh.ts). */
+  *#withCurrentTypes(own: Descriptor | undefined): Steps<Descriptor | undefined> {
+    if (own?.kind !== 'table') return own;
+    const types: (Descriptor | undefined)[] = [];
+    for (const id of sharedTypeIds(own)) {
+      types.push(yield* this.#hasChanged ? this.byId(id) : this.newestById(id));
+    }
+    const now = withCurrentTypes(own, types);
+    if (now === own) return own;
+    requireSameLayout(own, now);
+    this.temporary?.write(now.id, now);
+    return now;
+  }
+
+  *byId(id: number): Steps<Descriptor | undefined> {
+    if (isTemporaryId(id)) return yield* this.#withCurrentTypes(this.temporary?.byId(id));
+    if (!this.isPrivate) return yield* this.newestById(id);
+    return yield* this.#withCurrentPrivileges(
+      id,
+      yield* this.#readAtSnapshot(this.#describe(id)),
+      'by id',
+    );
+  }
+
+  /** Returns the newest descriptor with this id. Uses the node's cache if possible. */
+  *newestById(id: number): Steps<Descriptor | undefined> {
+    if (isTemporaryId(id)) return this.temporary?.byId(id);
+    const known = this.#cache.byId(id);
+    if (known !== undefined) return known;
+    const descriptor = yield* newestIn(this.#kv, this.#cache, id, this.#caller.signal);
+    if (descriptor !== undefined) this.#cache.put(descriptor);
+    return descriptor;
+  }
+
+  /** The roles descriptor that this transaction has written, if any. */
+  get uncommittedRoles(): RolesDescriptor | undefined {
+    const own = this.#changes.findLast(({ kind }) => kind === 'roles');
+    return own?.kind === 'roles' ? own : undefined;
+  }
+
+  /** Returns the newest roles descriptor regardless of the snapshot, including this transaction's own changes. */
+  *roles(): Steps<RolesDescriptor> {
+    const known = this.uncommittedRoles ?? this.#cache.byId(ROLES_ID);
+    if (known?.kind === 'roles') return known;
+    const found = yield* newestIn(this.#kv, this.#cache, ROLES_ID, this.#caller.signal);
+    const roles = found?.kind === 'roles' ? found : rolesIn(INITIAL_ROLES, this.database);
+    this.#cache.put(roles);
+    return roles;
+  }
+
+  /** Looks up a name within the transaction. The lookup joins the read set, even if the name does not exist. */
+  *nameInTxn(schema: string, name: string): Steps<NameEntry | undefined> {
+    if (schema === TEMPORARY_SCHEMA) return this.temporary?.entry(name);
+    yield* wait(this.#caller.pauseIfDue?.());
+    const key = this.keys.name(schema, name);
+    if (this.#localNames.has(key)) return this.#localNames.get(key);
+    const bytes = yield* wait(this.#txn.get(key, undefined));
+    const entry = bytes === undefined ? undefined : decodeName(bytes);
+    this.#localNames.set(key, entry);
+    return entry;
+  }
+
+  *descriptorInTxn(id: number): Steps<Descriptor | undefined> {
+    yield* wait(this.#caller.pauseIfDue?.());
+    return yield* this.#describe(id);
+  }
+
+  *hasSchema(name: string): Steps<boolean> {
+    if (SYSTEM_SCHEMAS.includes(name) || name === TEMPORARY_SCHEMA) return true;
+    const bytes = yield* wait(this.#txn.get(this.keys.schema(name), undefined));
+    if (bytes === undefined) return name === FIRST_SCHEMA;
+    return Buffer.from(bytes).toString('utf8') !== DROPPED;
+  }
+
+  /**
+   * Returns the stored schema entries, sorted by name. A built-in schema has an entry only if it was changed, for
+   * example by a comment.
+   */
+  *schemas(): Steps<SchemaEntry[]> {
+    const found: SchemaEntry[] = [];
+    const cursor = this.#txn.scan(this.keys.span('schemas'), undefined);
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      for (const { key, value } of rows) {
+        const name = this.keys.nameOf(key);
+        const [number = '', ...words] = Buffer.from(value).toString('utf8').split(' ');
+        if (number === DROPPED) {
+          found.push({ name, oid: 0, isDropped: true });
+          continue;
+        }
+        const oid = Number(number);
+        const comment = words.length === 0 ? undefined : words.join(' ');
+        found.push({ name, oid: oid < FIRST_OBJECT_ID ? derivedSchemaOid(name) : oid, comment });
+      }
+    }
+    return found;
+  }
+
+  *extensions(): Steps<ExtensionEntry[]> {
+    const found: ExtensionEntry[] = [];
+    const cursor = this.#txn.scan(this.keys.span('extensions'), undefined);
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      for (const { key, value } of rows) {
+        const [oid = '', ...schema] = Buffer.from(value).toString('utf8').split(' ');
+        found.push({ name: this.keys.nameOf(key), oid: Number(oid), schema: schema.join(' ') });
+      }
+    }
+    return found;
+  }
+
+  /** Returns the comments stored for this database, including those on objects that all databases share. */
+  *comments(): Steps<CatalogComment[]> {
+    const own = yield* commentsIn(this.#txn, this.keys);
+    if (this.database === FIRST_DATABASE) return own;
+    const ofFirst = yield* commentsIn(this.#txn, FIRST_KEYS);
+    return [...own, ...ofFirst.filter(({ catalog }) => SHARED_CLASSES.has(catalog))];
+  }
+
+  /**
+   * Returns an opaque schema version that changes with every schema change, including this transaction's own. It is
+   * blank before the first change.
+   */
+  *version(): Steps<string> {
+    // A change to an object that all databases share updates the version of the first database.
+    const keys = [...new Set([FIRST_KEYS.key('version'), this.keys.key('version')])];
+    const values = yield* wait(this.#txn.getMany(keys, undefined));
+    return values.map((bytes) => Buffer.from(bytes ?? []).toString('latin1')).join(' ');
+  }
+
+  /**
+   * Runs `read` without adding to the read set. As in PostgreSQL, a transaction that merely queries the catalog does
+   * not fail because of a concurrent schema change.
+   */
+  *withoutReadSet<T>(read: Steps<T>): Steps<T> {
+    const { readCount } = this.#txn;
+    const found = yield* read;
+    this.#txn.forgetReads({ readCount });
+    return found;
+  }
+
+  /** Returns all descriptors at the transaction's snapshot, plus the session's temporary objects. */
+  *all(): Steps<Descriptor[]> {
+    const stored: Descriptor[] = [];
+    for (const row of yield* this.rows()) {
+      yield* wait(this.#caller.pauseIfDue?.());
+      stored.push(seenFrom(this.database, this.#cache.decoded.of(row).descriptor));
+    }
+    return [...stored, ...(this.temporary?.all() ?? [])];
+  }
+
+  /** Returns the encoded descriptors of this database, including the roles descriptor. */
+  *rows(): Steps<KvRow[]> {
+    const found = yield* rowsIn(this.#txn, this.keys.span('descriptors'));
+    if (this.database === FIRST_DATABASE) return found;
+    const key = FIRST_KEYS.descriptor(ROLES_ID);
+    const value = yield* wait(this.#txn.get(key, undefined));
+    return [{ key, value: value ?? encodeDescriptor(INITIAL_ROLES) }, ...found];
+  }
+
+  /** Returns the encoded descriptors with these ids. The row of a missing descriptor is undefined. */
+  *rowsOf(ids: readonly number[]): Steps<(KvRow | undefined)[]> {
+    const keys = ids.map((id) => (id === ROLES_ID ? FIRST_KEYS : this.keys).descriptor(id));
+    const values = yield* wait(this.#txn.getMany(keys, undefined));
+    return keys.map((key, i) => values[i] && { key, value: values[i] });
+  }
+
+  get view(): CatalogView {
+    return { ts: this.#txn.snapshotTs, writes: this.#writes };
+  }
+
+  /** Returns the ids of the descriptors that may differ from those in another view (see `changedIds`). */
+  *idsChangedSince(other: CatalogView): Steps<number[] | undefined> {
+    // Finding the changes needs the range's leader, but a historical read must also work without one.
+    if (this.#isHistorical) return undefined;
+    const ports = { kv: this.#kv, keys: this.keys, signal: this.#caller.signal };
+    return yield* changedIds(ports, other, this.view);
+  }
+
+  /**
+   * Returns the state of the dependency graph. Unless it is final, the read joins the read set, so that a concurrent
+   * schema change by an older node aborts this transaction instead of going unnoticed.
+   */
+  *graphState(keys = this.keys): Steps<GraphState> {
+    if (this.#isGraphFinal && keys === this.keys) return 'final';
+    const { readCount } = this.#txn;
+    const version = yield* wait(this.#txn.get(keys.key('version'), undefined));
+    const state =
+      version === undefined ? yield* this.#initialGraphState(keys) : graphStateOf(version);
+    if (state !== 'final') return state;
+    this.#txn.forgetReads({ readCount });
+    if (keys === this.keys) this.#isGraphFinal = true;
+    return state;
+  }
+
+  /** The graph of a database without a schema version is complete if the database is empty. */
+  *#initialGraphState(keys: DatabaseKeys): Steps<GraphState> {
+    const cursor = this.#txn.scan(keys.span('descriptors'), undefined, { limit: 1 });
+    const rows = yield* wait(cursor.next());
+    cursor.close();
+    return rows === undefined ? this.#completeGraphState() : 'stale';
+  }
+
+  #completeGraphState(): GraphState {
+    return 'final';
+  }
+
+  /** Returns true if this transaction has dropped the descriptor. */
+  hasDropped(id: number): boolean {
+    return isTemporaryId(id) ? this.temporary?.byId(id) === undefined : this.#dropped.includes(id);
+  }
+
+  rowsOfPart(part: CatalogPart): Steps<KvRow[]> {
+    return rowsIn(this.#txn, this.keys.span(part));
+  }
+
+  /** Returns the name entries of a schema. The scan conflicts with a concurrent creation of an object in it. */
+  *namesIn(schema: string): Steps<NameEntry[]> {
+    return (yield* rowsIn(this.#txn, this.keys.namesIn(schema))).map(({ value }) =>
+      decodeName(value),
+    );
+  }
+
+  // -- changes ------------------------------------------------------------------------------------------------
+
+  /**
+   * Records a schema change by writing a new schema version. That invalidates cached copies of the whole catalog
+   * (`SystemCatalog`). `id` is that of the changed descriptor, if there is one.
+   */
+  *#change(keys = this.keys, id?: number, isRebuilt = false): Steps<void> {
+    yield* this.#begin();
+    const before = yield* this.graphState(keys);
+    const state = before === 'provisional' || isRebuilt ? this.#completeGraphState() : before;
+    this.#writes = { id, count: (this.#writes?.count ?? 0) + 1, previous: this.#writes };
+    const version = encodeSchemaVersion(this.#kv.uniqueInt(), state);
+    yield* wait(this.#txn.put(keys.key('version'), version, undefined));
+  }
+
+  /** Records that the dependency graph has been rebuilt from the descriptors. */
+  stampGraph(): Steps<void> {
+    return this.#change(this.keys, undefined, true);
+  }
+
+  *#begin(): Steps<void> {
+    if (!this.#hasChanged) yield* this.#requireDatabaseExists();
+    this.#hasChanged = true;
+  }
+
+  /**
+   * Fails if the database has been dropped. A session may not have been notified yet, and must not create objects in
+   * it.
+   */
+  *#requireDatabaseExists(): Steps<void> {
+    const { database } = this;
+    if (database === FIRST_DATABASE) return;
+    const said = yield* wait(this.#txn.get(databaseKey(database), undefined));
+    if (database < FIRST_OBJECT_ID ? said === undefined : said !== undefined) return;
+    throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, 'the current database has been dropped');
+  }
+
+  *writeSchema({ name, oid, comment }: SchemaEntry): Steps<void> {
+    requirePermanentSchema(name);
+    yield* this.#change();
+    const value = comment === undefined ? String(oid) : `${oid} ${comment}`;
+    yield* wait(this.#txn.put(this.keys.schema(name), Buffer.from(value, 'utf8'), undefined));
+  }
+
+  *writeExtension({ name, oid, schema }: ExtensionEntry): Steps<void> {
+    yield* this.#change();
+    const value = Buffer.from(`${oid} ${schema}`, 'utf8');
+    yield* wait(this.#txn.put(this.keys.extension(name), value, undefined));
+  }
+
+  /** Sets the comment on an object that has no descriptor. An undefined `text` removes the comment. */
+  *writeComment({ catalog, object, text }: CatalogComment): Steps<void> {
+    const keys = SHARED_CLASSES.has(catalog) ? FIRST_KEYS : this.keys;
+    yield* this.#change(keys);
+    const key = keys.comment(catalog, object);
+    const value = Buffer.from(`${catalog} ${object} ${text}`, 'utf8');
+    yield* wait(
+      text === undefined ? this.#txn.delete(key, undefined) : this.#txn.put(key, value, undefined),
+    );
+  }
+
+  *removeExtension(name: string): Steps<void> {
+    yield* this.#change();
+    yield* wait(this.#txn.delete(this.keys.extension(name), undefined));
+  }
+
+  *removeSchema(name: string): Steps<void> {
+    requirePermanentSchema(name);
+    yield* this.#change();
+    const key = this.keys.schema(name);
+    if (name === FIRST_SCHEMA) yield* wait(this.#txn.put(key, Buffer.from(DROPPED), undefined));
+    else yield* wait(this.#txn.delete(key, undefined));
+  }
+
+  /** Stores a descriptor. `SchemaEditor.write` also writes its fence and its dependency edges. */
+  *write(given: Descriptor): Steps<void> {
+    checkTemporarySchema(given);
+    if (isTemporary(given)) return this.temporary?.write(given.id, given);
+    yield* wait(this.#caller.pauseIfDue?.());
+    const descriptor = seenFrom(this.database, given);
+    const { id } = descriptor;
+    const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
+    yield* this.#change(keys, id);
+    this.#changes = [...this.#changes, descriptor];
+    const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));
+    yield* wait(this.#txn.put(keys.descriptor(id), bytes, undefined));
+    if (id !== ROLES_ID) yield* writeOwningDatabase(this.#txn, id, this.database);
+    this.#local.set(descriptor.id, descriptor);
+  }
+
+  *remove(id: number): Steps<void> {
+    if (isTemporaryId(id)) return this.temporary?.write(id, undefined);
+    yield* wait(this.#caller.pauseIfDue?.());
+    yield* this.#change(this.keys, id);
+    this.#dropped = [...this.#dropped, id];
+    yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
+    if (this.database !== FIRST_DATABASE)
+      yield* wait(this.#txn.delete(owningDatabaseKey(id), undefined));
+    this.#local.set(id, undefined);
+  }
+
+  *writeName(schema: string, name: string, entry: NameEntry): Steps<void> {
+    if (schema === TEMPORARY_SCHEMA) return this.temporary?.writeName(name, entry);
+    yield* this.#begin();
+    const key = this.keys.name(schema, name);
+    yield* wait(this.#txn.put(key, encodeName(entry), undefined));
+    this.#localNames.set(key, entry);
+  }
+
+  *removeName(schema: string, name: string): Steps<void> {
+    if (schema === TEMPORARY_SCHEMA) return this.temporary?.writeName(name, undefined);
+    yield* this.#begin();
+    const key = this.keys.name(schema, name);
+    yield* wait(this.#txn.delete(key, undefined));
+    this.#localNames.set(key, undefined);
+  }
+
+  mark(): CatalogMark {
+    return {
+      changes: this.#changes,
+      dropped: this.#dropped,
+      writes: this.#writes,
+      hasChanged: this.#hasChanged,
+    };
+  }
+
+  rollbackTo(mark: CatalogMark): void {
+    this.#changes = mark.changes;
+    this.#dropped = mark.dropped;
+    this.#writes = mark.writes;
+    this.#hasChanged = mark.hasChanged;
+    this.#isGraphFinal = false;
+    this.refresh();
+  }
+
+  /** Applies the committed changes to the node's cache immediately. */
+  onCommitted(): void {
+    if (this.#dropped.length === 0 && this.#changes.length === 0) return;
+    const dropped = new Set(this.#dropped);
+    for (const id of dropped) this.#cache.forget(id);
+    for (const descriptor of this.#changes) {
+      if (!dropped.has(descriptor.id)) this.#cache.announce(descriptor);
+    }
+  }
+
+  *#named(schema: string, name: string): Steps<NamedDescriptor | undefined> {
+    const entry = yield* this.nameInTxn(schema, name);
+    if (entry === undefined) return undefined;
+    const descriptor = yield* this.#describe(entry.id);
+    return descriptor === undefined ? undefined : { kind: entry.kind, descriptor };
+  }
+
+  *#describe(id: number): Steps<Descriptor | undefined> {
+    if (isTemporaryId(id)) return this.temporary?.byId(id);
+    if (this.#local.has(id)) return this.#local.get(id);
+    const descriptor = yield* readDescriptor(this.#txn, this.#cache, id);
+    this.#local.set(id, descriptor);
+    return descriptor;
+  }
+}
+
+/** Reads the newest descriptor with this id from the database of `cache`, bypassing the cache's contents. */
+export function* newestIn(
+  kv: KvClient,
+  cache: CatalogCache,
+  id: number,
+  signal: AbortSignal,
+): Steps<Descriptor | undefined> {
+  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
+  try {
+    return yield* readDescriptor(reader, cache, id);
+  } finally {
+    reader.rollback();
+  }
+}
+
+/** Reads the newest descriptor with this id from whichever database contains it. */
+export function* newestById(
+  kv: KvClient,
+  id: number,
+  signal: AbortSignal,
+): Steps<Descriptor | undefined> {
+  return (yield* newestAnywhere(kv, id, signal))?.descriptor;
+}
+
+export function* newestAnywhere(
+  kv: KvClient,
+  id: number,
+  signal: AbortSignal,
+): Steps<PlacedDescriptor | undefined> {
+  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
+  try {
+    return yield* readAnywhere(reader, id);
+  } finally {
+    reader.rollback();
+  }
+}
+
+export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
+  const ofFirst = yield* wait(txn.get(FIRST_KEYS.descriptor(id), undefined));
+  if (ofFirst !== undefined) {
+    return { database: FIRST_DATABASE, descriptor: decodeDescriptor(ofFirst) };
+  }
+  const home = id === ROLES_ID ? undefined : yield* wait(txn.get(owningDatabaseKey(id), undefined));
+  if (home === undefined) return undefined;
+  const database = Number(Buffer.from(home).toString('latin1'));
+  const descriptor = yield* readDescriptor(txn, { database, keys: new DatabaseKeys(database) }, id);
+  return descriptor && { database, descriptor };
+}
+
+/** Records which database contains a descriptor, so that it can be found by its id alone. */
+export function* writeOwningDatabase(txn: KvTxn, id: number, database: number): Steps<void> {
+  if (database === FIRST_DATABASE || isFixedOid(id)) return;
+  yield* wait(txn.put(owningDatabaseKey(id), Buffer.from(String(database), 'latin1'), undefined));
+}
+
+export function* rowsIn(txn: KvTxn, span: Span): Steps<KvRow[]> {
+  const found: KvRow[] = [];
+  const cursor = txn.scan(span, undefined);
+  for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+    for (const row of rows) found.push(row);
+  }
+  return found;
+}
+
+function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
+  return (yield* rowsIn(txn, keys.span('comments'))).map(({ value }) => {
+    const [catalog, object, ...words] = Buffer.from(value).toString('utf8').split(' ');
+    return { catalog: Number(catalog), object: Number(object), text: words.join(' ') };
+  });
+}
+
+function* readDescriptor(
+  txn: KvTxn,
+  { database, keys }: Pick<CatalogCache, 'database' | 'keys'>,
+  id: number,
+): Steps<Descriptor | undefined> {
+  const key = (id === ROLES_ID ? FIRST_KEYS : keys).descriptor(id);
+  const bytes = yield* wait(txn.get(key, undefined));
+  return bytes === undefined ? undefined : seenFrom(database, decodeDescriptor(bytes));
+}

@@ -1,0 +1,99 @@
+/**
+ * Table statistics, from which the planner estimates the selectivity of conditions and joins. They may be outdated,
+ * which affects only performance. An ANALYZE statement stores them in the table's descriptor. Automatic analysis stores
+ * them under a separate key (sql/statistics).
+ */
+import type { Datum } from '../../types/datum.ts';
+import type { Decimal } from '../../types/numeric/decimal.ts';
+import { decimalToNumber } from '../../types/numeric/decimal.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+
+export interface TableStatistics {
+  /** The number of rows. It is never 0, because an empty table has no statistics. */
+  readonly rows: number;
+  /** The statistics of each column, by column id. */
+  readonly columns: Readonly<Record<number, ColumnStatistics>>;
+  /**
+   * Statistics for prefixes of two or more columns of indexes and foreign keys, because such columns are often
+   * correlated.
+   */
+  readonly keys?: readonly KeyStatistics[] | undefined;
+}
+
+export interface KeyStatistics {
+  readonly columnIds: readonly number[];
+  /** The number of distinct combinations of the columns' values. */
+  readonly distinct: number;
+}
+
+/** How many times a table has been analyzed, and the time of the last analysis in Unix milliseconds. */
+export interface Analyses {
+  readonly count: number;
+  readonly lastMs: number;
+}
+
+/** The result of an automatic analysis. */
+export interface AutoStatistics {
+  /** Undefined if the table was empty. */
+  readonly statistics: TableStatistics | undefined;
+  /**
+   * The number of ANALYZE statements that had run on the table before. The result of any later statement supersedes
+   * these statistics.
+   */
+  readonly afterCount: number;
+}
+
+export interface ColumnStatistics {
+  readonly nullFraction: number;
+  /** The number of distinct values, excluding NULL. */
+  readonly distinct: number;
+  /** The most common values, most frequent first. Absent if there are none. */
+  readonly common?: readonly CommonValue[] | undefined;
+  /**
+   * The ascending bounds of an equi-depth histogram of the values not in `common`, as numbers from `positionOf`. Absent
+   * if there are no such values or their type has no numeric position.
+   */
+  readonly bounds?: readonly number[] | undefined;
+  /** The correlation between the column's order and the primary key order, from -1 to 1. */
+  readonly correlation?: number | undefined;
+}
+
+export interface CommonValue {
+  /** The value as text, formatted with the default session settings. */
+  readonly text: string;
+  /** The fraction of rows that have this value. */
+  readonly fraction: number;
+}
+
+const DAY_SECONDS = 86_400;
+const SECOND_MICROS = 1e6;
+
+/**
+ * Maps a value to a number that preserves its order among values of comparable types. Returns undefined for NULL,
+ * infinities and types without such a mapping.
+ */
+export function positionOf(value: Datum, type: SqlType): number | undefined {
+  if (value === null) return undefined;
+  const position = numberOf(value, type);
+  return Number.isFinite(position) ? position : undefined;
+}
+
+function numberOf(value: Datum, { name }: SqlType): number | undefined {
+  switch (name) {
+    case 'int2':
+    case 'int4':
+    case 'int8':
+    case 'float4':
+    case 'float8':
+      return Number(value);
+    case 'numeric':
+      return decimalToNumber(value as Decimal);
+    case 'date':
+      return Number(value) * DAY_SECONDS;
+    case 'timestamp':
+    case 'timestamptz':
+      return Number(value) / SECOND_MICROS;
+    default:
+      return undefined;
+  }
+}

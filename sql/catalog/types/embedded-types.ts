@@ -1,0 +1,69 @@
+/**
+ * Finds the types embedded in a descriptor: the types of its columns or attributes, its base type, and the types that
+ * its expressions name.
+ */
+import { partsOf } from '../../types/user-types.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import type {
+  ColumnDescriptor,
+  Descriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../descriptors.ts';
+import { typeOf } from '../descriptors.ts';
+
+export function typesEmbeddedIn(holder: Descriptor | undefined): readonly SqlType[] {
+  switch (holder?.kind) {
+    case 'table':
+      return typesOfTable(holder);
+    case 'view':
+      return holder.columns.map(({ type }) => type);
+    case 'type':
+      return partsOf(typeOf(holder));
+    default:
+      return [];
+  }
+}
+
+/**
+ * Lists the types embedded in a table. It avoids the slow `flatMap`, because it runs whenever one of the table's
+ * expressions is bound.
+ */
+function typesOfTable(table: TableDescriptor): readonly SqlType[] {
+  const held: SqlType[] = [];
+  for (const { type, defaultTypes } of table.columns) {
+    held.push(type);
+    if (defaultTypes !== undefined) held.push(...defaultTypes);
+  }
+  for (const { types } of table.checks) if (types !== undefined) held.push(...types);
+  for (const index of table.indexes) held.push(...typesOfIndex(index));
+  held.push(...typesOfPartitionKey(table));
+  return held;
+}
+
+/** Returns the user-defined types that an index's expressions and predicate name. */
+export function typesOfIndex({ columns, whereTypes = [] }: IndexDescriptor): readonly SqlType[] {
+  return [...columns.flatMap(({ expression }) => expression?.types ?? []), ...whereTypes];
+}
+
+export function typesOfPartitionKey({ family }: TableDescriptor): readonly SqlType[] {
+  return (family?.key?.columns ?? []).flatMap(({ expression }) => expression?.types ?? []);
+}
+
+/**
+ * Returns a copy of the table that also embeds `types`, for binding an expression that is not yet part of the table.
+ */
+export function withEmbeddedTypes(
+  table: TableDescriptor,
+  types: readonly SqlType[] | undefined,
+): TableDescriptor {
+  return { ...table, checks: [...table.checks, { name: '', sql: '', types }] };
+}
+
+/** Returns the column's default expression, or else that of its domain. */
+export function defaultSqlOf({
+  defaultSql,
+  type,
+}: Pick<ColumnDescriptor, 'defaultSql' | 'type'>): string | undefined {
+  return defaultSql ?? type.domain?.defaultSql;
+}

@@ -1,0 +1,151 @@
+/**
+ * Resolves names in definitions that the catalog will store, such as a view's query or a policy's conditions. The
+ * lookups are reads of the transaction, so it cannot commit if a name comes to mean something else in the meantime.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
+import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
+import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
+import { asRelation, collationOfDescriptor } from '../catalog/descriptors.ts';
+import { keyName, parseKeyName } from '../catalog/namespaces.ts';
+import { databaseNamed } from '../catalog/roles/databases.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { typeOfDescriptor } from '../catalog/types/row-types.ts';
+import type { FindConfiguration } from '../catalog/types/search-objects.ts';
+import { asConfiguration } from '../catalog/types/search-objects.ts';
+import { systemRelationAfterPath, systemRelationInPath } from '../catalog/system/system-table.ts';
+import type { ExtensionEntry } from '../catalog/store/txn-catalog.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { requireTypeUsage } from './type-usage.ts';
+import { routinesNamed } from './overloads.ts';
+import type { SchemaEditor } from './schema-editor.ts';
+import { retryBinding } from '../catalog/binding-retry.ts';
+import { wait } from '../../src/base/steps.ts';
+
+/**
+ * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms
+ * each descriptor that is looked up by id, to try out a catalog change.
+ */
+export function* withNamesInTxn<T>(
+  editor: SchemaEditor,
+  bind: (names: CatalogNames) => T,
+  replace?: (found: Descriptor) => Descriptor,
+): Steps<T> {
+  const { bound, types } = yield* bindInTxn(editor, bind, replace);
+  for (const type of types) yield* requireTypeUsage(editor, type);
+  return bound;
+}
+
+/**
+ * Runs `bind` without checking USAGE on types, for names that only identify an object. Also returns the types that were
+ * looked up by name.
+ */
+export function* bindInTxn<T>(
+  editor: SchemaEditor,
+  bind: (names: CatalogNames) => T,
+  replace?: (found: Descriptor) => Descriptor,
+): Steps<{ readonly bound: T; readonly types: ReadonlySet<SqlType> }> {
+  const names = new NamesInTxn(editor, yield* editor.ports.catalog.roles());
+  const bound = yield* retryBinding(
+    () => wait(bind(names)),
+    (miss) => names.lookUp(miss, replace),
+  );
+  return { bound, types: names.types };
+}
+
+class NamesInTxn implements CatalogNames {
+  /** The types that were found by name. */
+  readonly types = new Set<SqlType>();
+  readonly #editor: SchemaEditor;
+  readonly #found = new Map<string, Descriptor | undefined>();
+  readonly #routines = new Map<string, readonly RoutineDescriptor[]>();
+  readonly #roles: RolesDescriptor;
+  #extensions: readonly ExtensionEntry[] | undefined;
+
+  constructor(editor: SchemaEditor, roles: RolesDescriptor) {
+    this.#editor = editor;
+    this.#roles = roles;
+  }
+
+  isCurrentDatabase(name: string): boolean {
+    return databaseNamed(this.#roles, name)?.oid === this.#editor.ports.catalog.database;
+  }
+
+  relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
+    const system = systemRelationInPath(this.#editor.ports.searchPath, schema, name);
+    return system ?? asRelation(this.#named(schema, name)) ?? systemRelationAfterPath(schema, name);
+  }
+
+  readonly type: FindType = (schema, name) => {
+    const type = typeOfDescriptor(
+      this.#named(schema, keyName('type', name)) ?? this.relation(schema, name),
+    );
+    if (type !== undefined) this.types.add(type);
+    return type;
+  };
+
+  get searchPath(): readonly string[] {
+    return this.#editor.ports.searchPath;
+  }
+
+  overloadsSystem(name: string): boolean {
+    return this.#roles.overloadedNames?.includes(name) === true;
+  }
+
+  extensionSchema(name: string): string | undefined {
+    if (this.#extensions === undefined) throw new CatalogMiss(undefined, EXTENSIONS_KEY);
+    return this.#extensions.find((each) => each.name === name)?.schema;
+  }
+
+  routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
+    const known = this.#routines.get(`${schema ?? ''}\0${name}`);
+    if (known === undefined) throw new CatalogMiss(schema, keyName('routine', name));
+    return known;
+  }
+
+  readonly configuration: FindConfiguration = (schema, name) => {
+    return asConfiguration(this.#named(schema, keyName('text search configuration', name)));
+  };
+
+  readonly collation: FindCollation = (schema, name) => {
+    const found = this.#named(schema, keyName('collation', name));
+    return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
+  };
+
+  #named(schema: string | undefined, name: string): Descriptor | undefined {
+    const key = `${schema ?? ''}\0${name}`;
+    if (this.#found.has(key)) return this.#found.get(key);
+    throw new CatalogMiss(schema, name);
+  }
+
+  byId(id: number): Descriptor | undefined {
+    const key = String(id);
+    if (this.#found.has(key)) return this.#found.get(key);
+    throw new CatalogMiss(undefined, id);
+  }
+
+  *lookUp(
+    { schema, relation }: CatalogMiss,
+    replace?: (found: Descriptor) => Descriptor,
+  ): Steps<void> {
+    if (relation === EXTENSIONS_KEY) {
+      this.#extensions = yield* this.#editor.ports.catalog.extensions();
+      return;
+    }
+    if (typeof relation === 'number') {
+      const found = yield* this.#editor.ports.catalog.descriptorInTxn(relation);
+      this.#found.set(String(relation), found && replace ? replace(found) : found);
+      return;
+    }
+    const { namespace, name } = parseKeyName(relation);
+    const editor = this.#editor;
+    const key = `${schema ?? ''}\0${relation}`;
+    if (namespace === 'routine') {
+      this.#routines.set(`${schema ?? ''}\0${name}`, yield* routinesNamed(editor, schema, name));
+    } else if (namespace === 'relation') {
+      const found = yield* editor.find({ catalog: undefined, schema, name, position: 0 });
+      this.#found.set(key, found?.kind === 'index' ? undefined : found?.descriptor);
+    } else this.#found.set(key, yield* editor.findIn(namespace, { schema, name }));
+  }
+}

@@ -1,0 +1,279 @@
+/**
+ * Writes new versions of descriptors together with their schema fences and dependency edges. A schema change consists of
+ * ordinary writes in an ordinary transaction. They commit or roll back with it, and its later statements see them.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import { garbageKey } from '../catalog/store/catalog-keys.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import { encodeGarbage } from '../catalog/store/descriptor-codec.ts';
+import type {
+  ColumnDescriptor,
+  Descriptor,
+  IndexDescriptor,
+  SequenceDescriptor,
+  SequenceValue,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
+import { ownedSequenceIds } from '../catalog/descriptors.ts';
+import { nameEntriesOf } from '../catalog/namespaces.ts';
+import { withOids } from '../catalog/tables/part-oids.ts';
+import { rolesIn } from '../catalog/roles/databases.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import type { TableBuilder } from '../catalog/tables/table-builder.ts';
+import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import { updateGraph } from './dependency-graph.ts';
+import type { CatalogObject, ObjectSource } from './object-kind.ts';
+import { findObject } from './object-kind.ts';
+import { withNamedRelations } from './relation-literals.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { keepsLabels } from '../types/user-types.ts';
+import { sameType } from '../types/sql-type.ts';
+import { SchemaNames } from './schema-names.ts';
+import { updateReplicaCount } from './table-replicas.ts';
+import { propagateTypeChange } from './type-propagation.ts';
+
+const RENAMES: ReadonlySet<string> = new Set([
+  'rename table',
+  'rename column',
+  'rename constraint',
+  'set schema',
+]);
+
+const SALT_KEY_BYTES = 32;
+
+export class SchemaEditor extends SchemaNames implements ObjectSource {
+  /** The tables that ALTER TABLE is changing. Other changes to them must go into these builders. */
+  readonly openTables = new Map<number, TableBuilder>();
+
+  get catalog(): TxnCatalog {
+    return this.ports.catalog;
+  }
+
+  /** Reads a descriptor in the transaction. That of an open table includes the changes that are not written yet. */
+  *descriptor(id: number): Steps<Descriptor | undefined> {
+    return this.openTables.get(id)?.finish() ?? (yield* this.catalog.descriptorInTxn(id));
+  }
+
+  object(address: Address): Steps<CatalogObject | undefined> {
+    return findObject(this.ports.kinds, this, address);
+  }
+
+  /**
+   * Returns an editor that acts as the bootstrap superuser, for the side effects of a change that the user is allowed
+   * to make.
+   */
+  asSuperuser(): SchemaEditor {
+    const user = { ...this.ports.user, oid: BOOTSTRAP };
+    return new SchemaEditor({ ...this.ports, user });
+  }
+
+  /**
+   * Reads the roles descriptor in the transaction, so that a concurrent change to it causes a conflict. Use it before
+   * changing the roles or depending on them.
+   */
+  *rolesInTxn(): Steps<RolesDescriptor> {
+    const { catalog } = this.ports;
+    const found = yield* catalog.descriptorInTxn(ROLES_ID);
+    return found?.kind === 'roles' ? found : rolesIn(INITIAL_ROLES, catalog.database);
+  }
+
+  *writeRoles(roles: RolesDescriptor): Steps<void> {
+    const { ports } = this;
+    const { catalog, txn, lock } = ports;
+    const version = roles.version + 1;
+    const saltKey =
+      roles.saltKey ?? Buffer.from(ports.randomBytes(SALT_KEY_BYTES)).toString('base64');
+    yield* wait(txn.bumpFence({ tableId: ROLES_ID, version, keepsReads: true }, lock));
+    yield* catalog.write({ ...roles, version, saltKey });
+  }
+
+  /**
+   * Allocates an object id. Pass the `schema` of the relation that the id is for, so that a temporary object gets a
+   * temporary id.
+   */
+  *newObjectId(schema?: string): Steps<number> {
+    const { catalog, objectIds } = this.ports;
+    return schema === TEMPORARY_SCHEMA ? catalog.newTemporaryId() : yield* wait(objectIds.next());
+  }
+
+  /** Locks the table against other writers until the transaction ends. Readers are not blocked. */
+  *lockOutWriters({ id }: TableDescriptor): Steps<void> {
+    const { txn, lock } = this.ports;
+    yield* wait(txn.lockTable(id, { ...lock, strength: 'no key update' }));
+  }
+
+  /**
+   * Writes a version of a descriptor with its schema fence and its dependency edges, and updates the descriptors that
+   * embed it as a type. The caller must register or remove its names.
+   */
+  *write(given: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
+    const { catalog, txn, lock, unsettled } = this.ports;
+    yield* this.ports.yieldIfDue();
+    const changed =
+      given.kind === 'table' ? yield* withOids(given, () => this.newObjectId(given.schema)) : given;
+    const { id, version } = changed;
+    const before = yield* catalog.descriptorInTxn(id);
+    const known = before?.kind === 'table' ? before : undefined;
+    const isAltered = known !== undefined && changed.kind === 'table';
+    if (isAltered && !isSameShape(known, changed) && this.ports.isChanging(id))
+      this.requireNotInUse(changed, 'alter');
+    // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
+    // moves the snapshot past them.
+    yield* wait(
+      txn.bumpFence(
+        { tableId: id, version, keepsReads: isAltered && onlyAdds(known, changed) },
+        lock,
+      ),
+    );
+    const after = yield* withNamedRelations(catalog, changed, before);
+    yield* catalog.write(after);
+    yield* updateGraph(this, before, after);
+    if (after.kind === 'table') {
+      yield* updateReplicaCount(this, known, after);
+      if (after.family !== undefined && !unsettled.has(id)) unsettled.set(id, known);
+    }
+    yield* propagateTypeChange(this, before, after);
+  }
+
+  /** Removes a descriptor with its names and its dependency edges. It does not look for dependents (see drop.ts). */
+  *remove(descriptor: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
+    const { catalog, txn, lock } = this.ports;
+    const { id, schema } = descriptor;
+    yield* this.ports.yieldIfDue();
+    yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
+    for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
+    yield* catalog.remove(id);
+    yield* updateGraph(this, descriptor, undefined);
+  }
+
+  /**
+   * Discards indexes with all their entries. Index ids are never reused, so the entries become unreachable. The garbage
+   * sweeper removes them later, which avoids deleting them row by row in this transaction.
+   */
+  *discard(table: TableDescriptor, indexes: readonly IndexDescriptor[]): Steps<void> {
+    // A temporary table needs no drop record, because its entries are removed at commit.
+    for (const { id } of isTemporary(table) ? [] : indexes) {
+      const value = encodeGarbage({ tableId: table.id, indexId: id });
+      yield* wait(this.ports.txn.put(garbageKey(table.id, id), value, undefined));
+    }
+  }
+
+  *changeSequence(
+    sequence: SequenceDescriptor,
+    changes: SequenceChanges,
+  ): Steps<SequenceDescriptor> {
+    const changed = { ...sequence, ...changes, version: sequence.version + 1 };
+    yield* this.write(changed);
+    return changed;
+  }
+
+  /** Locks a sequence and returns its last value. Other sessions cannot advance it until this transaction ends. */
+  *lockSequence(sequence: SequenceDescriptor): Steps<SequenceValue> {
+    const { catalog, txn, lock } = this.ports;
+    const key = catalog.keys.sequence(sequence.stateId);
+    if (!isTemporary(sequence))
+      yield* wait(txn.lock([key], undefined, { ...lock, strength: 'update' }));
+    return yield* this.ports.lastNumber(sequence);
+  }
+
+  /** Restarts a sequence at `changes.first`, or at its START value if that is absent. */
+  *restartSequence(
+    sequence: SequenceDescriptor,
+    changes: SequenceChanges = {},
+  ): Steps<SequenceDescriptor> {
+    yield* this.#forgetState(sequence);
+    const stateId = this.newStateId();
+    return yield* this.changeSequence(sequence, { first: undefined, ...changes, stateId });
+  }
+
+  /** Returns the sequences that the columns own. */
+  *sequencesOf(columns: readonly ColumnDescriptor[]): Steps<readonly SequenceDescriptor[]> {
+    const found: SequenceDescriptor[] = [];
+    for (const id of columns.flatMap(ownedSequenceIds)) {
+      const sequence = yield* this.ports.catalog.descriptorInTxn(id);
+      if (sequence?.kind === 'sequence') found.push(sequence);
+    }
+    return found;
+  }
+
+  *dropSequence(sequence: SequenceDescriptor): Steps<void> {
+    yield* this.remove(sequence);
+    yield* this.#forgetState(sequence);
+  }
+
+  *#forgetState(sequence: SequenceDescriptor): Steps<void> {
+    const { catalog, txn } = this.ports;
+    if (isTemporary(sequence)) return;
+    yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
+  }
+
+  /**
+   * Throws 55006 if a running statement of this session is changing the table, or if the table has pending trigger
+   * events.
+   */
+  requireNotInUse(
+    { id, name }: TableDescriptor,
+    command: string,
+    actions: readonly { readonly kind: string }[] = [],
+  ): void {
+    if (this.ports.isChanging(id)) {
+      const why = 'because it is being used by active queries in this session';
+      throw new SqlError(SQLSTATE.OBJECT_IN_USE, `cannot ${command} "${name}" ${why}`);
+    }
+    // Deferred events refer to tables, columns and constraints by id, so names may change.
+    const onlyRenames = actions.length > 0 && actions.every(({ kind }) => RENAMES.has(kind));
+    if (onlyRenames || !this.ports.hasPendingEvents(id)) return;
+    throw new SqlError(
+      SQLSTATE.OBJECT_IN_USE,
+      `cannot ${command} "${name}" because it has pending trigger events`,
+    );
+  }
+
+  newStateId(): string {
+    return this.ports.uniqueInt().toString(16);
+  }
+}
+
+type SequenceChanges = Partial<Omit<SequenceDescriptor, 'kind' | 'id' | 'version'>>;
+
+/**
+ * Returns true if both versions have the same columns, indexes and constraints, so that rows written under one are
+ * valid under the other.
+ */
+function isSameShape(before: TableDescriptor, after: TableDescriptor): boolean {
+  const shapeOf = ({ columns, primary, indexes, checks, foreignKeys }: TableDescriptor): string =>
+    [columns, [primary, ...indexes]].map((all) => all.map(({ id }) => id)).join(';') +
+    [...checks, ...foreignKeys].map(({ name }) => name).join();
+  return shapeOf(before) === shapeOf(after);
+}
+
+/**
+ * Returns true if the change only adds to the table. Anything read under the old descriptor then still exists, is
+ * decoded the same way and is subject to the same row security.
+ */
+function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
+  const isColumnKept = (column: ColumnDescriptor, ordinal: number): boolean => {
+    const now = after.columns[ordinal];
+    if (now?.id !== column.id || now.name !== column.name) return false;
+    return sameType(now.type, column.type) && keepsLabels(column.type, now.type);
+  };
+  const isIndexKept = ({ id }: IndexDescriptor): boolean =>
+    after.indexes.some((index) => index.id === id);
+  return (
+    before.schema === after.schema &&
+    before.name === after.name &&
+    before.primary.id === after.primary.id &&
+    before.rowSecurity === after.rowSecurity &&
+    before.family?.children === after.family?.children &&
+    before.columns.every(isColumnKept) &&
+    before.indexes.every(isIndexKept)
+  );
+}
+
+export function refuse(isRefused: boolean, what: string, hint?: string): void {
+  if (isRefused) throw notSupported(`${what} is not supported`, hint);
+}

@@ -1,0 +1,97 @@
+/** The interface through which DDL statements use their session. */
+import type { SessionTxn, LockOptions, NodeInfo } from '../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { SequenceDescriptor, SequenceValue, TableDescriptor } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import type { ObjectKinds } from './object-kind.ts';
+import type { SqlState } from '../errors/sqlstate.ts';
+import type { SchemaRows } from '../exec/tables/schema-rows.ts';
+import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
+import type { SchemaExpressions } from '../plan/schema-expressions.ts';
+import type { NamedBuild } from '../objects/table/indexes/index-build.ts';
+import type { ObjectIds } from './object-ids.ts';
+
+/** The role whose privileges apply to a statement. */
+export interface ActingUser {
+  readonly oid: number;
+  /** OID of the session user: the role that logged in, or the one chosen by SET SESSION AUTHORIZATION. */
+  readonly sessionOid: number;
+  /** The user name that the client sent at login. There may be no role with this name. */
+  readonly login: string;
+}
+
+export interface SchemaPorts {
+  /** The registry of object kinds. It is passed in, because the kinds are built on the editor. */
+  readonly kinds: ObjectKinds;
+  readonly catalog: TxnCatalog;
+  readonly txn: SessionTxn;
+  readonly lock: LockOptions;
+  /** Schemas that are searched for an unqualified name, in order. */
+  readonly searchPath: readonly string[];
+  /**
+   * The search path without the implicit temporary schema. New objects go into the first of these schemas that exists.
+   * Defaults to `searchPath`.
+   */
+  readonly namedPath?: readonly string[];
+  readonly rows: SchemaRows;
+  readonly expressions: SchemaExpressions;
+  readonly objectIds: ObjectIds;
+  /**
+   * Tables in inheritance trees whose changes have not been propagated to their children yet. Maps each table id to the
+   * descriptor before the change. See inheritance-propagation.ts.
+   */
+  readonly unsettled: Map<number, TableDescriptor | undefined>;
+  uniqueInt(): bigint;
+  nodes(): readonly NodeInfo[];
+  /**
+   * Schedules an index backfill to run after the transaction commits. If undefined, the backfill must run within the
+   * transaction.
+   */
+  readonly buildLater: ((build: NamedBuild) => void) | undefined;
+  /** Returns whether the transaction has pending deferred constraint checks or triggers for the table. */
+  hasPendingEvents(tableId: number): boolean;
+  /** Runs `work`, and attaches `position` in the statement's text to any `SqlError` that it throws. */
+  readonly at: <T>(position: number, work: () => T) => T;
+  notice(sqlState: string, message: string, detail?: string): void;
+  warn(sqlState: SqlState, message: string, hint?: string): void;
+  readonly user: ActingUser;
+  /** Runs `truncate` between the BEFORE and AFTER TRUNCATE triggers of the tables. */
+  truncating(tables: readonly TableDescriptor[], truncate: () => Steps<void>): Steps<void>;
+  /** Validates the body of a routine that has just been written to the catalog, and throws if it is invalid. */
+  checkBody(routine: RoutineDescriptor): Steps<void>;
+
+  /**
+   * Returns whether an outer statement is modifying the table's rows. That can happen when the DDL runs inside a
+   * routine.
+   */
+  isChanging(tableId: number): boolean;
+  /**
+   * Fails with 42501 inside a security-restricted operation, in which a function must not change the session's state.
+   */
+  mustBeUnrestricted?(what: string): void;
+  currentSetting(name: string): string;
+  /**
+   * Returns the name and value to store for a SET or RESET clause. An undefined value resets the setting to its
+   * default.
+   */
+  settingOf(change: SetVariable | ResetVariable): {
+    readonly name: string;
+    readonly value: string | undefined;
+  };
+  timestampOf(text: string): bigint;
+  randomBytes(count: number): Uint8Array;
+  /** Yields to the event loop. */
+  readonly pause: () => Promise<void>;
+  /** Counts one object as processed, and yields to the event loop if the session's time slice is over. */
+  yieldIfDue(): Steps<void>;
+  /**
+   * Returns the last value that any transaction took from the sequence. Closes the sequence's reserve of preallocated
+   * values, if it has one.
+   */
+  lastNumber(sequence: SequenceDescriptor): Steps<SequenceValue>;
+  /** Sets the state of a sequence that this transaction has written. */
+  setLastNumber(sequence: SequenceDescriptor, value: SequenceValue): Steps<void>;
+  /** Takes the stored state row of a sequence, and returns the row for a copy that continues from the same position. */
+  copySequenceState(row: Uint8Array): Steps<Uint8Array>;
+}

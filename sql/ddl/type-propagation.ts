@@ -1,0 +1,252 @@
+/**
+ * Propagates a type change to the descriptors that embed the type.
+ *
+ * A descriptor embeds a copy of each user-defined type that it needs (types/user-types.ts). Changing a type, or the
+ * columns of a table that is used as a row type, therefore rewrites all those descriptors. Their schema fences then
+ * stop any transaction that still uses the old definition. No row is rewritten, because stored values refer to enum
+ * labels by rank and to fields by id.
+ */
+import type { Steps } from '../../src/base/steps.ts';
+import { queryOf } from '../binder/queries/views.ts';
+import type { Dependency } from '../catalog/dependencies.ts';
+import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
+import { typeOf } from '../catalog/descriptors.ts';
+import { parseKeyName } from '../catalog/namespaces.ts';
+import { conditionsIn } from '../catalog/tables/row-security.ts';
+import { typeOfDescriptor } from '../catalog/types/row-types.ts';
+import { StoredNames } from '../catalog/stored-names.ts';
+import { TableBuilder } from '../catalog/tables/table-builder.ts';
+import { definitionOf } from '../catalog/tables/table-kinds.ts';
+import { descriptorsEmbedding, descriptorsReferring } from './dependency-graph.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { typesAfter } from '../plan/domain-expressions.ts';
+import {
+  keepsLabels,
+  hasCollatedFields,
+  embedsType,
+  userTypeName,
+  mapFields,
+  partsOf,
+} from '../types/user-types.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
+import { recordOf, typeOid } from '../types/sql-type.ts';
+import { withoutInheritance } from './indirect-readers.ts';
+import { withNamesInTxn } from './names-in-txn.ts';
+import type { SchemaEditor } from './schema-editor.ts';
+
+/**
+ * Limits on the nesting depth of a type and on the total number of types within it. A type is stored in full in every
+ * descriptor that embeds it.
+ */
+const DEPTH_MAX = 32;
+const PARTS_MAX = 20_000;
+
+/**
+ * Editors that are propagating a type change right now. One pass rewrites all affected descriptors, so those writes
+ * must not start another propagation.
+ */
+const propagating = new WeakSet<SchemaEditor>();
+
+/**
+ * Updates the descriptors that embed a table, view or type after it has been written. `before` is undefined if it was
+ * created.
+ */
+export function* propagateTypeChange(
+  editor: SchemaEditor,
+  before: Descriptor | undefined,
+  after: Descriptor,
+): Steps<void> {
+  const [old, now] = [typeOfDescriptor(before), typeOfDescriptor(after)];
+  if (now !== undefined) checkTypeComplexity(now);
+
+  if (old === undefined || now === undefined) return;
+  if (propagating.has(editor) || JSON.stringify(old) === JSON.stringify(now)) return;
+  const holders = yield* descriptorsEmbedding(editor, after);
+  refuseForStoredValues(holders, old, after);
+  propagating.add(editor);
+  try {
+    for (const holder of holders) yield* replaceEmbeddedType(editor, holder, old, now);
+  } finally {
+    propagating.delete(editor);
+  }
+  if (!keepsLabels(old, now)) yield* bindReadersAgain(editor, after, holders);
+}
+
+function checkTypeComplexity(type: SqlType): void {
+  let count = 0;
+  const visit = (part: SqlType, depth: number): void => {
+    if (depth > 0 && userTypeName(part)?.oid === typeOid(type)) {
+      const message = `composite type ${displayName(type)} cannot be made a member of itself`;
+      throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+    }
+    if (depth > DEPTH_MAX || ++count > PARTS_MAX) {
+      const message = `type ${displayName(type)} contains too many nested types`;
+      throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message, {
+        detail: `Types can be nested at most ${DEPTH_MAX} levels deep, with at most ${PARTS_MAX} nested types in total.`,
+      });
+    }
+    for (const inner of partsOf(part)) visit(inner, depth + 1);
+  };
+  visit(type, 0);
+}
+
+/**
+ * Rejects changes to a composite or row type that stored data cannot follow. Stored values keep their old field types,
+ * and cannot receive the default of a new field. Index keys encode all fields, so an indexed type cannot lose a field
+ * or have a collated one.
+ */
+function refuseForStoredValues(
+  holders: readonly Descriptor[],
+  old: SqlType,
+  held: Descriptor,
+): void {
+  if (old.domain !== undefined || old.fields === undefined) return;
+  const had = old.fields;
+  const has = typeOfDescriptor(held)?.fields ?? [];
+  const isFilled = (id: number | undefined): boolean =>
+    held.kind === 'table' &&
+    held.columns.some((each) => each.id === id && each.defaultSql !== undefined);
+  const isConverted = has.some(({ id, name, type }) => {
+    // Converting a column's type gives it a new id, so the old column is also looked up by name.
+    const before = held.kind === 'table' ? had.find((field) => field.name === name) : undefined;
+    const was = had.find((field) => field.id === id) ?? before;
+    return was === undefined ? isFilled(id) : was.id !== id || !isSameType(was.type, type);
+  });
+  const isGone = ({ id }: RecordField): boolean => has.every((field) => field.id !== id);
+  const hasCollation = hasCollatedFields(recordOf(has));
+  for (const table of holders) {
+    if (table.kind !== 'table') continue;
+    const column = table.columns.findLast(({ type }) => embedsType(type, held.id));
+    if (column !== undefined && isConverted) {
+      const uses = held.kind === 'type' ? 'it' : 'its row type';
+      const place = `column "${table.name}.${column.name}" uses ${uses}`;
+      throw notSupported(`cannot alter ${held.kind} "${held.name}" because ${place}`);
+    }
+    const index = had.some(isGone) || hasCollation ? indexOver(table, held.id) : undefined;
+    if (index === undefined) continue;
+    const message = `cannot alter ${held.kind} "${held.name}" because index "${index}" uses it`;
+    throw notSupported(message, 'Drop the index, and create it again afterwards.');
+  }
+}
+
+function isSameType(a: SqlType, b: SqlType): boolean {
+  return typeOid(a) === typeOid(b) && a.modifier === b.modifier;
+}
+
+function indexOver({ primary, indexes, columns }: TableDescriptor, id: number): string | undefined {
+  return [primary, ...indexes].find((index) =>
+    index.columns.some(({ columnId, expression }) => {
+      const type = expression?.type ?? columns.find((column) => column.id === columnId)?.type;
+      return type !== undefined && embedsType(type, id);
+    }),
+  )?.name;
+}
+
+function* replaceEmbeddedType(
+  editor: SchemaEditor,
+  holder: Descriptor,
+  old: SqlType,
+  now: SqlType,
+): Steps<void> {
+  const version = holder.version + 1;
+  const { expressions } = editor.ports;
+  if (holder.kind === 'table') {
+    const table = TableBuilder.change(holder).finish();
+    const changed = { ...table, ...expressions.withType(holder, old, now) };
+    checkStillBinds(editor, holder, old, () => expressions.withType(changed, now, now));
+    yield* editor.write(changed);
+  } else if (holder.kind === 'view') {
+    const columns = mapFields(holder.columns, typesAfter(old, now));
+    yield* editor.write({ ...holder, columns, version });
+  } else if (holder.kind === 'type') {
+    const typeAfter = typesAfter(old, now);
+    const changed = typeAfter(typeOf(holder));
+    checkStillBinds(editor, holder, old, () => typesAfter(now, now)(changed));
+    const { domain } = changed;
+    const attributes = holder.attributes && mapFields(holder.attributes, typeAfter);
+    yield* editor.write({ ...holder, domain, attributes, version });
+  }
+}
+
+/**
+ * Checks that stored expressions still bind after a type change. They are stored as SQL text, so they refer to fields
+ * and enum labels by name.
+ */
+function checkStillBinds(
+  editor: SchemaEditor,
+  user: Descriptor,
+  type: SqlType,
+  bind: () => void,
+): void {
+  try {
+    bind();
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const what = `an expression of ${user.kind} ${editor.displayName(user)}`;
+    throw notSupported(
+      `cannot alter type ${displayName(type)} in this way because ${what} uses it`,
+      'Drop the object that contains the expression, and create it again afterwards.',
+    ).with({ detail: `It would fail with: ${error.message}` });
+  }
+}
+
+/** Checks that the views and policies that name the type, or read a relation that embeds it, still bind. */
+function* bindReadersAgain(
+  editor: SchemaEditor,
+  held: Descriptor,
+  holders: readonly Descriptor[],
+): Steps<void> {
+  const { catalog } = editor.ports;
+  const type = typeOfDescriptor(held);
+  const ids = new Set<number>();
+  for (const { id } of [held, ...holders]) {
+    for (const reader of yield* descriptorsReferring(editor, id, isOfQuery)) ids.add(reader.id);
+  }
+  for (const id of holders.filter(({ kind }) => kind === 'table').map((each) => each.id))
+    ids.add(id);
+  for (const id of ids) {
+    const reader = yield* catalog.descriptorInTxn(id);
+    if (type === undefined || (reader?.kind !== 'view' && reader?.kind !== 'table')) continue;
+    const texts = definitionOf(reader) ?? reader;
+    if (holders.length === 0 && !namesTypes(texts)) continue;
+    yield* bindAgain(editor, texts, type);
+  }
+}
+
+function namesTypes(reader: TableDescriptor | ViewDescriptor): boolean {
+  const uses =
+    reader.kind === 'view'
+      ? (reader.uses ?? [])
+      : (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn).flatMap((each) => each.uses);
+  return uses.some(({ name }) => parseKeyName(name).namespace === 'type');
+}
+
+function* bindAgain(
+  editor: SchemaEditor,
+  reader: TableDescriptor | ViewDescriptor,
+  type: SqlType,
+): Steps<void> {
+  const { expressions } = editor.ports;
+  yield* withNamesInTxn(
+    editor,
+    (names) => {
+      checkStillBinds(editor, reader, type, () => {
+        if (reader.kind === 'view') {
+          expressions.view(queryOf(reader), new StoredNames(names, reader.uses ?? []));
+          return;
+        }
+        for (const { sql, uses } of (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn)) {
+          expressions.policyCondition(parseExpression(sql), reader, new StoredNames(names, uses));
+        }
+      });
+    },
+    withoutInheritance,
+  );
+}
+
+function isOfQuery({ from }: Dependency): boolean {
+  return from.kind === 'rule' || from.kind === 'policy';
+}

@@ -1,0 +1,212 @@
+/**
+ * Copies or drops the entire contents of a database within the statement's transaction. A copy has the same catalog
+ * rows and index entries under new ids . The index entries of a dropped database are removed later
+ * (see garbage-sweeper.ts).
+ */
+import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { NewFence } from '../../../src/base/kv/kv-client.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { prefixSpan } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { CatalogPart } from '../../catalog/store/catalog-keys.ts';
+import {
+  DatabaseKeys,
+  FIRST_OBJECT_ID,
+  PARTS,
+  buildKey,
+  databaseKey,
+  owningDatabaseKey,
+} from '../../catalog/store/catalog-keys.ts';
+import {
+  decodeDescriptor,
+  decodeName,
+  encodeDescriptor,
+  encodeGarbage,
+  encodeName,
+} from '../../catalog/store/descriptor-codec.ts';
+import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { SHARED_CLASSES } from '../../catalog/system/oids.ts';
+import { rowsIn, writeOwningDatabase } from '../../catalog/store/txn-catalog.ts';
+import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
+import type { IdMap } from '../../ddl/object-kind.ts';
+import { kindOfDescriptor } from '../../ddl/object-kind.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import { enumOidOf, isFixedOid } from '../../types/enumeration.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { removeReplicaCount, inheritReplicaCount } from '../../ddl/table-replicas.ts';
+
+/** Number of rows copied between yields. */
+const ROWS_AT_ONCE = 1000;
+/**
+ * The OIDs of the types whose values are object ids. Such values would be wrong in a copy, where objects have new ids.
+ */
+const OBJECT_ID_TYPES = new Set(
+  [REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE].map(({ oid }) => oid),
+);
+
+interface Copy {
+  readonly editor: SchemaEditor;
+  readonly ids: IdMap;
+  readonly from: DatabaseKeys;
+  readonly to: DatabaseKeys;
+}
+
+/**
+ * Copies all objects and rows from `template` to `database`, both given by OID. Returns the mapping from old to new
+ * ids.
+ */
+export function* copyContents(
+  editor: SchemaEditor,
+  template: number,
+  database: number,
+): Steps<IdMap> {
+  const { txn, lock, kinds } = editor.ports;
+  const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
+  const all = yield* storedIn(editor, from);
+  const newIds = new Map<number, number>();
+  for (const { id } of all) if (!isFixedOid(id)) newIds.set(id, yield* editor.newObjectId());
+  const ids: IdMap = (id) => {
+    const own = enumOidOf(id);
+    return id + (newIds.get(own) ?? own) - own;
+  };
+  const copy = { editor, ids, from, to };
+  yield* wait(txn.put(databaseKey(database), Buffer.from('made'), undefined));
+  for (const descriptor of all) {
+    yield* editor.ports.yieldIfDue();
+    const tableId = ids(descriptor.id);
+    const remapped =
+      descriptor.kind === 'overloads'
+        ? { ...descriptor, id: tableId, routineIds: descriptor.routineIds.map(ids) }
+        : kindOfDescriptor(kinds, descriptor).remap(descriptor, ids);
+    yield* wait(txn.put(to.descriptor(tableId), encodeDescriptor(remapped), undefined));
+    yield* writeGraphRows(txn, new Map(), graphRowsOf(kinds, to, remapped));
+    if (isFixedOid(tableId)) continue;
+    yield* wait(txn.bumpFence(unusedFence(tableId, descriptor.version), lock));
+    yield* writeOwningDatabase(txn, tableId, database);
+    if (descriptor.kind !== 'table') continue;
+    yield* inheritReplicaCount(editor, descriptor, tableId);
+    for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
+  }
+  yield* copyCatalog(copy);
+  return ids;
+}
+
+export function* dropContents(editor: SchemaEditor, database: number): Steps<void> {
+  const { txn, lock } = editor.ports;
+  const keys = new DatabaseKeys(database);
+  for (const descriptor of yield* storedIn(editor, keys)) {
+    yield* editor.ports.yieldIfDue();
+    if (isFixedOid(descriptor.id)) continue;
+    yield* wait(txn.bumpFence(unusedFence(descriptor.id, 0), lock));
+    yield* wait(txn.delete(owningDatabaseKey(descriptor.id), undefined));
+    if (descriptor.kind !== 'table') continue;
+    yield* removeReplicaCount(editor, descriptor);
+    yield* editor.discard(descriptor, indexesOf(descriptor));
+  }
+  for (const part of Object.keys(PARTS) as CatalogPart[]) {
+    const rows = yield* rowsIn(txn, keys.span(part));
+    for (const { key } of rows) {
+      yield* editor.ports.yieldIfDue();
+      yield* wait(txn.delete(key, undefined));
+    }
+  }
+  const key = databaseKey(database);
+  if (database < FIRST_OBJECT_ID) yield* wait(txn.put(key, Buffer.from('dropped'), undefined));
+  else yield* wait(txn.delete(key, undefined));
+}
+
+function unusedFence(tableId: number, version: number): NewFence {
+  return { tableId, version, keepsReads: false, isUnused: true };
+}
+
+function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescriptor[] {
+  return [primary, ...indexes];
+}
+
+/** Reads all descriptors of a database except the roles descriptor, which all databases share. */
+function* storedIn(
+  { ports }: SchemaEditor,
+  keys: DatabaseKeys,
+): Steps<readonly Exclude<Descriptor, RolesDescriptor>[]> {
+  const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
+  const all: Descriptor[] = [];
+  for (const { value } of rows) {
+    yield* ports.yieldIfDue();
+    all.push(decodeDescriptor(value));
+  }
+  return all.filter((descriptor) => descriptor.kind !== 'roles');
+}
+
+function* copyIndex(
+  { editor, ids }: Copy,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<void> {
+  const { txn, pause } = editor.ports;
+  const { id, version } = table;
+  const fence = { tableId: ids(id), version };
+  if (index.isBuilding === true) {
+    // The copy of an unfinished index is never filled. The build record makes the garbage sweeper drop it as abandoned.
+    const build = encodeGarbage({ tableId: fence.tableId, indexId: index.id });
+    yield* wait(txn.put(buildKey(fence.tableId, index.id), build, undefined));
+  }
+  const [before, after] = [indexPrefix(id, index.id), indexPrefix(fence.tableId, index.id)];
+  const cursor = txn.scan(prefixSpan(before), { tableId: id, version });
+  try {
+    let count = 0;
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      if (count === 0) rejectObjectIdColumns(table);
+      for (const { key, value } of rows) {
+        yield* wait(txn.put((after + key.slice(before.length)) as Key, value, fence));
+        if (++count % ROWS_AT_ONCE === 0) yield* wait(pause());
+      }
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
+function containsObjectIds({ oid, element, fields = [] }: SqlType): boolean {
+  const parts = [...(element === undefined ? [] : [element]), ...fields.map(({ type }) => type)];
+  return OBJECT_ID_TYPES.has(oid) || parts.some(containsObjectIds);
+}
+
+function rejectObjectIdColumns({ schema, name, columns }: TableDescriptor): void {
+  const column = columns.find(({ type }) => containsObjectIds(type));
+  if (column === undefined) return;
+  throw notSupported(
+    `cannot copy the rows of table "${schema}.${name}" because column "${column.name}" contains OIDs`,
+    'Objects get different OIDs in the new database. Store their names as text, or empty the table.',
+  );
+}
+
+/** Copies all catalog rows except the descriptors and their edges. The version says whether the edges are complete. */
+function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
+  const { txn } = editor.ports;
+  for (const part of ['schemas', 'extensions', 'sequences', 'version'] as const) {
+    for (const { key, value } of yield* rowsIn(txn, from.span(part))) {
+      yield* editor.ports.yieldIfDue();
+      const copy = part === 'sequences' ? yield* editor.ports.copySequenceState(value) : value;
+      yield* wait(txn.put(to.key(part, from.restOf(key)), copy, undefined));
+    }
+  }
+  for (const { key, value } of yield* rowsIn(txn, from.span('names'))) {
+    yield* editor.ports.yieldIfDue();
+    const { kind, id } = decodeName(value);
+    const entry = encodeName({ kind, id: ids(id) });
+    yield* wait(txn.put(to.key('names', from.restOf(key)), entry, undefined));
+  }
+
+  for (const { key, value } of yield* rowsIn(txn, from.span('comments'))) {
+    yield* editor.ports.yieldIfDue();
+    const [catalog = 0, before = 0] = from.idsOf(key);
+    if (SHARED_CLASSES.has(catalog)) continue;
+    const object = ids(before);
+    const text = Buffer.from(value).toString('utf8').replace(` ${before} `, ` ${object} `);
+    yield* wait(txn.put(to.comment(catalog, object), Buffer.from(text, 'utf8'), undefined));
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Installs and removes the pg_stat_statements extension. Besides its functions it has two views, and a flag in the
+ * database's catalog entry that makes every node collect statement statistics.
+ */
+import { assert, must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { PUBLIC, defaultAcl } from '../../catalog/roles/acl.ts';
+import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
+import { denied } from '../../catalog/roles/denials.ts';
+import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import { parseStatements } from '../../parser/parse.ts';
+import { createView } from '../view/create-view.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+
+export const PG_STAT_STATEMENTS = 'pg_stat_statements';
+/** Maps each view's name to the arguments of the function of the same name that it selects from. */
+const VIEWS = { [PG_STAT_STATEMENTS]: 'true', [`${PG_STAT_STATEMENTS}_info`]: '' };
+const PUBLIC_SELECT = { grantee: PUBLIC, grantor: BOOTSTRAP, privileges: 'r', options: '' };
+
+export function* installStatStatements(
+  asked: SchemaEditor,
+  { oid, schema }: ExtensionEntry,
+): Steps<void> {
+  if (!(yield* asked.userPrivileges()).isSuperuser) {
+    const hint = 'Must be superuser to create this extension.';
+    throw denied(`permission denied to create extension "${PG_STAT_STATEMENTS}"`).with({ hint });
+  }
+  const editor = asked.asSuperuser();
+  for (const [view, args] of Object.entries(VIEWS)) {
+    const [parsed] = parseStatements(`CREATE VIEW ${view} AS SELECT * FROM ${view}(${args})`);
+    assert(parsed?.statement.kind === 'create view', 'a view');
+    const name = { ...parsed.statement.name, schema };
+    yield* createView(editor, { ...parsed.statement, name });
+    const made = (yield* editor.find(name))?.descriptor;
+    assert(made?.kind === 'view', 'a view');
+    const acl = [...defaultAcl('r', BOOTSTRAP), PUBLIC_SELECT];
+    yield* editor.write({ ...made, acl, extensionOid: oid, version: made.version + 1 });
+  }
+  yield* setStatementStatsEnabled(editor, true);
+}
+
+export function* setStatementStatsEnabled(
+  editor: SchemaEditor,
+  countsStatements: boolean,
+): Steps<void> {
+  const roles = yield* editor.rolesInTxn();
+  const database = must(databaseWithOid(roles, editor.ports.catalog.database));
+  yield* editor.writeRoles(withDatabase(roles, { ...database, countsStatements }));
+}

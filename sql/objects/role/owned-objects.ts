@@ -1,0 +1,148 @@
+/** REASSIGN OWNED and DROP OWNED, which remove a role's dependencies so that it can be dropped. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { addressAt, addressOf } from '../../catalog/dependencies.ts';
+import type { Ownable } from '../../catalog/descriptors.ts';
+import { asRelation, isOwnable } from '../../catalog/descriptors.ts';
+import type { Acl } from '../../catalog/roles/acl.ts';
+import { mentions, withoutRole } from '../../catalog/roles/acl.ts';
+import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import { denied } from '../../catalog/roles/denials.ts';
+import type { Owned, RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import type { OwnedObject, Role } from '../../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import { changeObject, setOwner } from '../../ddl/alter-object.ts';
+import { dropAll } from '../../ddl/drop.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { schemaAddress } from '../schema/kind.ts';
+import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
+import { withoutRoleInPolicies } from '../policy/policies.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { withObject, withObjectOwner } from './owners.ts';
+import { requireRole } from '../../ddl/role-names.ts';
+
+export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
+  const isDrop = statement.kind === 'drop owned';
+  const privileges = yield* editor.userPrivileges();
+  const roles = yield* editor.rolesInTxn();
+  const owners = statement.roles.map((spec) => requireRole(editor, roles, spec));
+  const to = statement.to === undefined ? undefined : requireRole(editor, roles, statement.to);
+  const verb = isDrop ? 'drop' : 'reassign';
+  const needed = to === undefined ? owners : [...owners, to];
+  if (!needed.every(({ oid }) => privileges.hasPrivilegesOf(oid))) {
+    const message = `permission denied to ${verb} objects`;
+    throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+  }
+  const system = owners.find(({ oid }) => oid === BOOTSTRAP);
+  if (system !== undefined) {
+    const doing = isDrop ? 'drop objects' : 'reassign ownership of objects';
+    throw new SqlError(
+      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+      `cannot ${doing} owned by role ${system.name} because they are required by the database system`,
+    );
+  }
+  if (to === undefined) return yield* dropOwned(editor, owners, statement.cascade);
+  for (const owner of owners) if (owner.oid !== to.oid) yield* reassign(editor, owner, to);
+}
+
+function* descriptorsOf(editor: SchemaEditor): Steps<readonly Ownable[]> {
+  return (yield* editor.ports.catalog.all()).filter(isOwnable);
+}
+
+/** Returns true if the role owns the object. A column's sequence does not count, because it follows its table. */
+function isOwnedDirectly(object: Ownable, role: Role): boolean {
+  const isPart = object.kind === 'sequence' && object.ownedBy !== undefined;
+  return !isPart && ownerOf(object) === role.oid;
+}
+
+/**
+ * Transfers everything that `from` owns to `to`. Relations, types and casts need no further privilege. Other objects
+ * need the same privileges as for ALTER ... OWNER TO.
+ */
+function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
+  const { isSuperuser } = yield* editor.userPrivileges();
+  for (const { id } of yield* descriptorsOf(editor)) {
+    // Read the object again, because reassigning a function writes new versions of the tables that call it.
+    const object = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (object === undefined || !isOwnable(object) || !isOwnedDirectly(object, from)) continue;
+    const isCast = object.kind === 'routine' && object.word === 'cast';
+    const isFree = isCast || object.kind === 'type' || asRelation(object) !== undefined;
+    if (!isSuperuser && !isFree) yield* editor.requireCreatePrivilege(object.schema, to.oid);
+    yield* setOwner(editor, object, to.oid);
+  }
+  let roles = yield* editor.rolesInTxn();
+  for (const object of roles.objects) {
+    if (ownerOf(object) !== from.oid) continue;
+    if (object.kind === 'n') yield* editor.requireCreateSchemaPrivilege();
+    const mayCreate =
+      isSuperuser || roleWithOid(roles, editor.ports.user.oid)?.createsDatabases === true;
+    if (object.kind === 'd' && !mayCreate)
+      throw denied('permission denied to change owner of database');
+    roles = withObjectOwner(roles, object.kind, object.of, to.oid);
+  }
+  yield* editor.writeRoles(roles);
+}
+
+function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {
+  const isOwned = (object: Owned): boolean => owners.some(({ oid }) => oid === ownerOf(object));
+  const owned = (yield* descriptorsOf(editor)).filter(isOwned).map(addressOf);
+  for (const { kind, of } of (yield* editor.rolesInTxn()).objects.filter(isOwned)) {
+    if (kind === 'n') owned.push(yield* schemaAddress(editor, String(of)));
+    if (kind === 'e') owned.push(addressAt('extension', Number(of)));
+  }
+  yield* dropAll(
+    editor,
+    owned.sort((a, b) => b.id - a.id),
+    { cascade },
+  );
+  for (const { oid } of owners) yield* revokeAll(editor, oid);
+}
+
+function mayRevoke(
+  editor: SchemaEditor,
+  privileges: RolePrivileges,
+  object: Owned,
+  name: string,
+): boolean {
+  if (privileges.owns(object)) return true;
+  const message = `no privileges could be revoked for "${name}"`;
+  editor.ports.warn(SQLSTATE.PRIVILEGE_NOT_REVOKED, message);
+  return false;
+}
+
+/**
+ * Revokes the privileges that the role has received or granted on the remaining objects, and removes the role from
+ * policies.
+ */
+function* revokeAll(editor: SchemaEditor, role: number): Steps<void> {
+  yield* withoutRoleInPolicies(editor, role);
+  const left = (acl: Acl | undefined): Acl | undefined => acl && withoutRole(acl, role);
+  const privileges = yield* editor.userPrivileges();
+  for (const object of yield* descriptorsOf(editor)) {
+    const columns = 'columns' in object ? object.columns : [];
+    const isNamed = mentions(object.acl, role) || columns.some(({ acl }) => mentions(acl, role));
+    if (!isNamed || !mayRevoke(editor, privileges, object, object.name)) continue;
+
+    const without = <T extends { readonly acl?: Acl | undefined }>(column: T): T => {
+      const rest = left(column.acl);
+      return { ...column, acl: rest?.length === 0 ? undefined : rest };
+    };
+    const ofColumns = 'columns' in object && { columns: columns.map(without) };
+    yield* changeObject(editor, object, { acl: left(object.acl), ...ofColumns });
+  }
+  let roles = yield* editor.rolesInTxn();
+  const nameOf = ({ kind, of }: OwnedObject): string =>
+    (kind === 'd' ? databaseWithOid(roles, Number(of))?.name : undefined) ?? String(of);
+  for (const object of roles.objects) {
+    // DROP OWNED neither drops nor reassigns databases.
+    if (ownerOf(object) === role && object.kind === 'd') continue;
+    if (ownerOf(object) === role) roles = withObjectOwner(roles, object.kind, object.of, BOOTSTRAP);
+    else if (mentions(object.acl, role) && mayRevoke(editor, privileges, object, nameOf(object)))
+      roles = withObject(roles, { ...object, acl: left(object.acl) });
+  }
+  const defaults = roles.defaults
+    .filter((each) => each.role !== role)
+    .map((each) => ({ ...each, acl: withoutRole(each.acl, role) }));
+  yield* editor.writeRoles({ ...roles, defaults });
+}

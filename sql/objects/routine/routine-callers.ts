@@ -1,0 +1,128 @@
+/**
+ * Propagates a function change to the tables, views and domains whose expressions call it. Their descriptors embed a
+ * copy of the function.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import {
+  isSignature,
+  routinesAmong,
+  signatureType,
+} from '../../catalog/routines/called-routines.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { typesOfIndex, typesOfPartitionKey } from '../../catalog/types/embedded-types.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { printExpression } from '../../parser/print/print.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { rebuildIndexes } from '../table/indexes/reindex.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+
+function isAmong(types: readonly SqlType[], { id }: RoutineDescriptor): boolean {
+  return routinesAmong(types).some((each) => each.id === id);
+}
+
+export function* propagateToCallers(
+  editor: SchemaEditor,
+  before: RoutineDescriptor,
+  after: RoutineDescriptor,
+): Steps<void> {
+  const [old, now] = [before, after].map((each) => {
+    return JSON.stringify(signatureType({ ...each, version: 0, owner: 0 }));
+  });
+  if (old === now) return;
+  for (const { id } of yield* descriptorsEmbedding(editor, before)) {
+    // Read the descriptor again, because updating a domain has already changed the descriptors that embed that domain.
+    const holder = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (holder === undefined) continue;
+    const changed = { ...withCurrentRoutine(holder, after), version: holder.version + 1 };
+    if (changed.kind === 'view' || changed.kind === 'type') yield* editor.write(changed);
+    if (changed.kind !== 'table') continue;
+    checkStillBinds(editor, changed, after);
+    yield* editor.write(changed);
+    if (before.body === after.body && before.isStrict === after.isStrict) continue;
+    if (isAmong(typesOfPartitionKey(changed), after)) {
+      const user = `the partition key of table ${editor.displayName(changed)}`;
+      throw notSupported(`cannot change function ${after.name} because ${user} uses it`);
+    }
+    const calls = (index: IndexDescriptor): boolean => isAmong(typesOfIndex(index), after);
+    yield* rebuildIndexes(editor, changed, calls);
+  }
+}
+
+/**
+ * Checks that the table's index expressions and generated columns still bind with the changed routine. They must remain
+ * computable without a session.
+ */
+function checkStillBinds(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  routine: RoutineDescriptor,
+): void {
+  const { expressions } = editor.ports;
+  try {
+    for (const { expression } of table.indexes.flatMap(({ columns }) => columns)) {
+      if (expression !== undefined)
+        expressions.indexExpression(parseExpression(expression.sql), table);
+    }
+    for (const { where } of table.indexes) {
+      if (where !== undefined) expressions.indexCondition(parseExpression(where), table);
+    }
+    for (const column of table.columns) {
+      const { generatedSql: sql } = column;
+      if (sql !== undefined) expressions.generatedSql(parseExpression(sql), table, column);
+    }
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const user = `an index or a generated column of table ${editor.displayName(table)}`;
+    throw notSupported(
+      `cannot change function ${routine.name} in this way because ${user} uses it`,
+    ).with({ detail: `It would fail with: ${error.message}` });
+  }
+}
+
+/**
+ * Maps each descriptor field that lists embedded types and functions to the sibling fields that contain the
+ * corresponding SQL text.
+ */
+const TEXTS: Readonly<Record<string, readonly string[]>> = {
+  types: ['sql'],
+  whereTypes: ['where'],
+  defaultTypes: ['defaultSql', 'generatedSql'],
+};
+
+/**
+ * Replaces every embedded copy of the routine in a descriptor with `now`, and updates the SQL text after a rename.
+ * Returns the same object if nothing changes.
+ */
+function withCurrentRoutine<T>(node: T, now: RoutineDescriptor): T {
+  if (typeof node !== 'object' || node === null || ArrayBuffer.isView(node)) return node;
+  const isOld = (type: SqlType): boolean => isSignature(type) && type.routine.id === now.id;
+  if (isOld(node as unknown as SqlType)) return { ...node, routine: signatureType(now).routine };
+  const parts: [string, unknown][] = Object.entries(node);
+  const changed = parts.map(([key, part]) => [key, withCurrentRoutine(part, now)] as const);
+  if (changed.every(([, part], i) => part === parts[i]?.[1])) return node;
+  if (Array.isArray(node)) return changed.map(([, part]) => part) as T;
+  const made: Record<string, unknown> = Object.fromEntries(changed);
+  for (const [key, named] of parts) {
+    const [old] = routinesAmong(key in TEXTS ? ((named ?? []) as SqlType[]).filter(isOld) : []);
+    if (old === undefined || (old.schema === now.schema && old.name === now.name)) continue;
+    for (const field of TEXTS[key] ?? []) {
+      const sql = made[field];
+      if (typeof sql !== 'string') continue;
+      made[field] = printExpression(withCallsRenamed(parseExpression(sql), old, now) as Expr);
+    }
+  }
+  return made as T;
+}
+
+function withCallsRenamed(node: unknown, old: RoutineDescriptor, now: RoutineDescriptor): unknown {
+  if (Array.isArray(node)) return node.map((each) => withCallsRenamed(each, old, now));
+  if (typeof node !== 'object' || node === null) return node;
+  const { kind, schema, name } = node as Partial<FunctionCall>;
+  const isMeant = kind === 'function call' && name === old.name && schema === old.schema;
+  const parts = Object.entries(node).map(([key, part]) => [key, withCallsRenamed(part, old, now)]);
+  return { ...Object.fromEntries(parts), ...(isMeant && { schema: now.schema, name: now.name }) };
+}

@@ -1,0 +1,56 @@
+/**
+ * ALTER SCHEMA ... RENAME TO. Every descriptor stores its schema's name, so each object is moved as if by SET SCHEMA.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
+import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../../catalog/store/txn-catalog.ts';
+import { moveObject } from '../../ddl/alter-object.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { objectsIn } from './kind.ts';
+import type { RenameSchema } from '../../parser/ast/ast-schema.ts';
+import { withSchemaName } from '../role/owners.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+
+/** Checks a new schema name. Throws 42P06 if it is taken, and 42939 if it has the reserved prefix `pg_`. */
+export function* requireFreeSchemaName(editor: SchemaEditor, name: string): Steps<void> {
+  if (!name.startsWith('pg_') && (yield* editor.ports.catalog.hasSchema(name))) {
+    throw new SqlError(SQLSTATE.DUPLICATE_SCHEMA, `schema "${name}" already exists`);
+  }
+  if (!name.startsWith('pg_')) return;
+  throw new SqlError(SQLSTATE.RESERVED_NAME, `unacceptable schema name "${name}"`, {
+    detail: 'The prefix "pg_" is reserved for system schemas.',
+  });
+}
+
+export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema): Steps<void> {
+  const { catalog } = editor.ports;
+  yield* editor.requireSchema(name);
+  yield* requireFreeSchemaName(editor, to);
+  yield* editor.requireSchemaOwner(name);
+  yield* editor.requireCreateSchemaPrivilege();
+  if (SYSTEM_SCHEMAS.includes(name)) {
+    throw notSupported(`renaming schema "${name}" is not supported`);
+  }
+  const before = (yield* catalog.schemas()).find((schema) => schema.name === name);
+  // The OID of the initial schema is tied to its name, so that schema gets a new OID when it is renamed.
+  const kept = name === FIRST_SCHEMA ? undefined : before?.oid;
+  const oid = kept ?? (yield* editor.newObjectId());
+  yield* catalog.writeSchema({ name: to, oid, comment: before?.comment });
+  const roles = yield* editor.rolesInTxn();
+  const after = withSchemaName(roles, name, to);
+  if (after !== roles) yield* editor.writeRoles(after);
+  // The schema may contain objects that other roles own.
+  const mover = editor.asSuperuser();
+  // Read each object again just before moving it, because an earlier move may have taken it along.
+  for (const { id } of yield* objectsIn(editor, name)) {
+    const object = yield* catalog.descriptorInTxn(id);
+    if (object?.schema === name && isOwnable(object))
+      yield* moveObject(mover, object, { schema: to, name: object.name });
+  }
+  for (const extension of yield* catalog.extensions()) {
+    if (extension.schema === name) yield* catalog.writeExtension({ ...extension, schema: to });
+  }
+
+  yield* catalog.removeSchema(name);
+}

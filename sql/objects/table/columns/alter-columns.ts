@@ -1,0 +1,222 @@
+/** The column actions of ALTER TABLE: ADD COLUMN, DROP COLUMN, SET and DROP NOT NULL, and ALTER TYPE. */
+import type { Steps } from '../../../../src/base/steps.ts';
+import type { Address } from '../../../catalog/dependencies.ts';
+import { addressAt } from '../../../catalog/dependencies.ts';
+import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
+import { withEmbeddedTypes, defaultSqlOf } from '../../../catalog/types/embedded-types.ts';
+import { resolveTypeName, writtenType } from '../../../catalog/types/type-names.ts';
+import { directDependents } from '../../../ddl/dependency-graph.ts';
+import { dropAll } from '../../../ddl/drop.ts';
+import { describeObject } from '../../../ddl/object-kind.ts';
+import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { parseExpression } from '../../../parser/parse.ts';
+import type { SqlType } from '../../../types/sql-type.ts';
+import { displayName } from '../../../types/type-registry.ts';
+import { sameType } from '../../../types/sql-type.ts';
+import { hasDomains } from '../../../types/user-types.ts';
+import { refuseDefault, setIdentityType } from './alter-identity.ts';
+import type { Action, Alteration } from '../alteration.ts';
+import { verifyLater } from '../alteration.ts';
+import { addColumn, collatedType } from '../create-table.ts';
+import { replaceInForeignKeys } from '../constraints/foreign-keys.ts';
+import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
+import { descendantsOf } from '../partitions/inheritance-links.ts';
+import { typesNamedIn } from '../../../ddl/named-types.ts';
+import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
+import { checkColumnType } from '../../../ddl/type-usage.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { isOnlyWidened } from './stored-form.ts';
+
+export function* addColumnAction(
+  alteration: Alteration,
+  action: Action<'add column'>,
+): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const { name } = action.column;
+  if (action.ifNotExists && builder.columns.some((c) => c.name === name && !c.isHidden)) {
+    const relation = `column "${name}" of relation "${before.name}"`;
+    editor.ports.notice('42701', `${relation} already exists, skipping`);
+    return false;
+  }
+  const { schema } = before;
+  const column = yield* addColumn(editor, builder, {
+    schema,
+    definition: action.column,
+    constraints: alteration.columnConstraints,
+  });
+  yield* checkGenerated(editor, builder, action.column);
+  const { generatedSql: sql, defaultTypes: types } = builder.requireColumn(name);
+  yield* requireExecuteOnExpression(editor, { sql, types });
+  yield* fillNewColumn(alteration, column);
+  return true;
+}
+
+/**
+ * Gives existing rows a value for a new column. A constant default is only recorded in the catalog. A value that can
+ * differ between rows requires a table rewrite.
+ */
+function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps<void> {
+  const { editor, before, builder } = alteration;
+  const { rows, expressions } = editor.ports;
+  if (column.generatedSql !== undefined) {
+    // This is a placeholder. The rewrite computes generated columns after the rest of the row.
+    (alteration.rewrite ??= new Map()).set(column.id, () => null);
+    return;
+  }
+  const { type, defaultTypes } = column;
+  const defaultSql = defaultSqlOf(column);
+  if (hasDomains(type) && (yield* rows.isEmpty(before))) return;
+  if (defaultSql === undefined) expressions.valueCheck(type)(null);
+  const constant =
+    defaultSql === undefined ? null : expressions.constantOf(defaultSql, type, defaultTypes);
+  if (defaultSql !== undefined && constant !== null) {
+    if (constant !== undefined) {
+      builder.replaceColumn({ ...column, missing: constant });
+      return;
+    }
+    if (yield* rows.isEmpty(before)) return;
+    alteration.rewrite ??= new Map();
+    alteration.rewrite.set(column.id, expressions.valueOf(defaultSql, type, defaultTypes));
+  } else if (column.isNotNull && !(yield* rows.isEmpty(before))) {
+    throw new SqlError(
+      SQLSTATE.NOT_NULL_VIOLATION,
+      `column "${column.name}" of relation "${before.name}" contains null values`,
+      { table: before.name, column: column.name },
+    );
+  }
+}
+
+export function* dropColumn(alteration: Alteration, action: Action<'drop column'>): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const { name } = action.column;
+  const column = builder.columns.find((other) => other.name === name && !other.isHidden);
+  if (column === undefined && action.ifExists) {
+    const relation = `column "${name}" of relation "${before.name}"`;
+    editor.ports.notice('00000', `${relation} does not exist, skipping`);
+    return false;
+  }
+  const dropped = column ?? builder.requireColumn(name);
+  // The descendants' copies of a serial column use its sequence, and are dropped later in the statement.
+  const silently: Address[] = [];
+  for (const table of dropped.ownedSequenceId === undefined
+    ? []
+    : yield* descendantsOf(editor, before)) {
+    const copy = table.columns.find((each) => each.name === name && each.isInherited === true);
+    if (copy !== undefined) silently.push(addressAt('default', table.id, copy.defaultOid));
+  }
+  yield* dropAll(editor, [addressAt('column', before.id, dropped.id)], {
+    cascade: action.cascade,
+    silently,
+  });
+  return true;
+}
+
+export function setNotNull(alteration: Alteration, action: Action<'set not null'>): boolean {
+  const { builder, before, editor } = alteration;
+  const column = builder.requireColumn(action.column.name);
+  if (column.isNotNull === action.notNull) return false;
+  if (column.identity !== undefined && !action.notNull) refuseDefault(before, column, false);
+  const primary = builder.indexes.find((index) => index.isPrimaryKey) ?? builder.primary;
+  const isKey = primary.columns.some((key) => key.columnId === column.id);
+  if (isKey && !action.notNull) {
+    throw new SqlError(
+      SQLSTATE.INVALID_TABLE_DEFINITION,
+      `column "${column.name}" is in a primary key`,
+    );
+  }
+  builder.replaceColumn({ ...column, isNotNull: action.notNull });
+  if (action.notNull) {
+    alteration.verify.push(() => editor.ports.rows.verifyNotNull(builder.finish(), column));
+  }
+  return true;
+}
+
+/**
+ * Changes a column's type. Rows and indexes are left alone if there is no USING clause and the type is only widened
+ * (see `isOnlyWidened`). Otherwise the column gets a new id, keeping its name and position, and the table is rewritten.
+ * A column id therefore never has two incompatible encodings.
+ */
+export function* setType(alteration: Alteration, action: Action<'set type'>): Steps<void> {
+  const { builder, before, editor } = alteration;
+  const column = builder.requireColumn(action.column.name);
+  if (!before.columns.some(({ id, type }) => id === column.id && sameType(type, column.type))) {
+    throw notSupported(`cannot alter type of column "${column.name}" twice`);
+  }
+  const named = resolveTypeName(action.type, yield* editor.typesFor(action.type));
+  const type = yield* collatedType(editor, named, action.collation);
+  if (type.name === 'unknown' || type.name === 'void') {
+    const message = `column "${column.name}" has pseudo-type ${type.name}`;
+    throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+  }
+  yield* checkColumnType(editor, type);
+  yield* rejectTypeChangeIfUsed(editor, addressAt('column', before.id, column.id), column.name);
+  checkGeneratedTypeChange(builder, column, action.using !== undefined);
+  const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
+  yield* requireExecuteOnExpression(editor, { types: inUsing });
+  const convert = editor.ports.expressions.conversion(
+    withEmbeddedTypes(before, inUsing),
+    column,
+    type,
+    action.using,
+  );
+  if (column.identity !== undefined) yield* setIdentityType(editor, column, type);
+  else if (column.defaultSql !== undefined) checkDefaultType(editor, column, type);
+  if (action.using === undefined && isOnlyWidened(column.type, type)) {
+    builder.replaceColumn({ ...column, type });
+    return;
+  }
+  const { id } = builder.addColumn({ name: `${column.name}\0`, type });
+  const changed = { ...column, id, type, missing: null };
+  builder.columns = builder.columns
+    .filter((other) => other.id !== id)
+    .map((other) => (other.id === column.id ? changed : other));
+  builder.replaceInIndexes(column, id);
+  builder.replaceInGroups(column.id, id);
+  const references = yield* replaceInForeignKeys(editor, builder, column.id, id);
+  for (const reference of references) {
+    if (reference.key.isNotValidated !== true) verifyLater(alteration, reference);
+  }
+  for (const sequence of yield* editor.sequencesOf([column])) {
+    yield* editor.changeSequence(sequence, { ownedBy: { tableId: before.id, columnId: id } });
+  }
+  alteration.rewrite ??= new Map();
+  alteration.rewrite.set(id, convert);
+}
+
+/** The kinds of dependents whose stored SQL would not follow a change of a column's type. */
+const TYPE_CHANGE_BLOCKERS: Partial<Record<Address['kind'], string>> = {
+  policy: 'in a policy definition',
+  trigger: 'in a trigger definition',
+  routine: 'by a function or procedure',
+  rule: 'by a view or rule',
+};
+
+export function* rejectTypeChangeIfUsed(
+  editor: SchemaEditor,
+  column: Address,
+  name: string,
+): Steps<void> {
+  for (const dependent of yield* directDependents(editor, column)) {
+    const how = TYPE_CHANGE_BLOCKERS[dependent.address.kind];
+    if (how === undefined) continue;
+    throw notSupported(`cannot alter type of a column used ${how}`).with({
+      detail: `${describeObject(editor, dependent)} depends on column "${name}"`,
+    });
+  }
+}
+
+/** Checks that the column's default, as a value of the old type, has an assignment cast to the new type. */
+function checkDefaultType(editor: SchemaEditor, column: ColumnDescriptor, type: SqlType): void {
+  const typed = `(${column.defaultSql ?? 'NULL'})::${writtenType(column.type)}`;
+  try {
+    const named = [column.type, ...(column.defaultTypes ?? [])];
+    editor.ports.expressions.defaultSql(parseExpression(typed), column.name, type, named);
+  } catch (error) {
+    if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.DATATYPE_MISMATCH) throw error;
+    throw new SqlError(
+      SQLSTATE.DATATYPE_MISMATCH,
+      `default for column "${column.name}" cannot be cast automatically to type ${displayName(type)}`,
+    );
+  }
+}

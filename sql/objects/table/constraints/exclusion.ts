@@ -1,0 +1,87 @@
+/** Builds the index that implements an EXCLUDE constraint, for CREATE TABLE and ALTER TABLE ADD. */
+import { must } from '../../../../src/base/assert.ts';
+import type { Steps } from '../../../../src/base/steps.ts';
+import type {
+  IndexColumn,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../../catalog/descriptors.ts';
+import { inSearchOrder } from '../../../catalog/tables/exclusion.ts';
+import { classOfColumn, indexedType } from '../../../catalog/tables/index-classes.ts';
+import type { IndexMethod, OperatorClass } from '../../../catalog/tables/operator-classes.ts';
+import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { resolveBinary } from '../../../functions/operators/operators.ts';
+import type { ExcludeConstraint } from '../../../parser/ast/ast-schema.ts';
+import { displayName } from '../../../types/type-registry.ts';
+import { timingOf } from './foreign-keys.ts';
+import { indexConditionOf, indexColumnsOf } from '../indexes/index-columns.ts';
+import { methodOf, methodParts } from '../indexes/index-methods.ts';
+import { indexOptionsOf } from '../indexes/index-options.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+
+export function* exclusionIndexOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  constraint: ExcludeConstraint,
+): Steps<Omit<IndexDescriptor, 'id' | 'name'>> {
+  const { elements, operators, where, storage } = constraint;
+  if (table.family?.key !== undefined) {
+    editor.ports.at(constraint.position, () => {
+      throw notSupported('exclusion constraints are not supported on partitioned tables');
+    });
+  }
+  const method = methodOf({ ...constraint, isUnique: false });
+  if (method === 'gin' || method === 'brin') {
+    throw notSupported(`access method "${method}" does not support exclusion constraints`);
+  }
+  const written = yield* indexColumnsOf(editor, table, elements, method);
+  const columns = written.map((column, place): IndexColumn => {
+    const operator = checkedOperator(table, method, column, must(operators[place]));
+    return { ...column, exclusion: { operator, place } };
+  });
+  return {
+    isUnique: false,
+    isConstraint: true,
+    columns: inSearchOrder(columns),
+    ...(yield* indexConditionOf(editor, table, where)),
+    timing: timingOf(constraint),
+    ...indexOptionsOf(table, constraint),
+    ...methodParts(table, columns, method, storage),
+  };
+}
+
+const COMMUTATIVE = new Set(['=', '<>', '&&', '-|-', '~=', '+', '*', '&', '|', '<->']);
+
+function checkedOperator(
+  table: TableDescriptor,
+  method: IndexMethod,
+  column: IndexColumn,
+  written: string,
+): string {
+  const type = indexedType(table, column);
+  const ofColumn = classOfColumn(
+    table,
+    { method: method === 'btree' ? undefined : method },
+    column,
+  );
+  const { symbol, leftType, rightType } = resolveBinary(written, type, type);
+  if (operatorsOf(ofColumn).includes(symbol)) return symbol;
+  const operator = `operator ${symbol}(${displayName(leftType)},${displayName(rightType)})`;
+  const [what, detail] = COMMUTATIVE.has(symbol)
+    ? [
+        `a member of operator family "${ofColumn.name}"`,
+        'The exclusion operator must be related to the index operator class for the constraint.',
+      ]
+    : ['commutative', 'Only commutative operators can be used in exclusion constraints.'];
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${operator} is not ${what}`, { detail });
+}
+
+/** Returns the commutative operators of an operator class. Only those can be used in an exclusion constraint. */
+function operatorsOf({ method, type, keys, extension }: OperatorClass): readonly string[] {
+  if (method === 'btree' || method === 'hash') return ['='];
+  if (extension === 'btree_gist') return ['=', '<>'];
+  if (type === 'range' || type === 'multirange') return ['=', '&&', '-|-'];
+  if (type === 'inet') return ['=', '<>', '&&'];
+  return keys === 'none' ? ['&&', '~='] : keys === 'value' ? ['='] : [];
+}

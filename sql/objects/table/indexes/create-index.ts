@@ -1,0 +1,89 @@
+/** CREATE INDEX and CREATE SCHEMA. */
+import type { Steps } from '../../../../src/base/steps.ts';
+import type { CreateIndex, CreateSchema } from '../../../parser/ast/ast-schema.ts';
+import { noteBuild } from './index-build.ts';
+import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
+import { requireFreeSchemaName } from '../../schema/rename-schema.ts';
+import { newOwner } from '../../../ddl/role-names.ts';
+import { ownedBy, withObject } from '../../role/owners.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
+import { methodOf, methodParts } from './index-methods.ts';
+import { indexOptionsOf } from './index-options.ts';
+import { childIdsOf, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
+import { notSupported } from '../../../errors/sql-error.ts';
+import { requireExecuteOnIndex } from '../../../ddl/execute-privileges.ts';
+
+export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
+  const table = yield* editor.requireTableOrMaterializedView(statement.table);
+  const method = methodOf(statement);
+  yield* editor.requireOwner(table);
+  editor.requireNotInUse(table, 'CREATE INDEX');
+  if (statement.concurrently && isPartitioned(table)) {
+    throw notSupported(`cannot create index on partitioned table "${table.name}" concurrently`);
+  }
+  const { schema } = table;
+  if (statement.name !== undefined && (yield* editor.isRelationNameTaken(schema, statement.name))) {
+    if (!statement.ifNotExists) yield* editor.requireFreeName(schema, statement.name);
+    editor.ports.notice('42P07', `relation "${statement.name}" already exists, skipping`);
+    return;
+  }
+  const builder = TableBuilder.change(table);
+  const columns = yield* indexColumnsOf(editor, table, statement.elements, method);
+  const condition = yield* indexConditionOf(editor, table, statement.where);
+  const names = namesOfElements(statement.elements);
+  const included = statement.include.map((column) => column.name);
+  const parts = { table: table.name, columns: [...names, ...included], label: 'idx' };
+  const name = statement.name ?? (yield* editor.freeName(schema, parts));
+  const { isUnique } = statement;
+  const { rows, buildLater } = editor.ports;
+  const isBuilding = buildLater !== undefined && (yield* rows.isLarge(table));
+  const index = builder.addIndex({
+    name,
+    isUnique,
+    columns,
+    ...condition,
+    isConstraint: false,
+    lacksParts:
+      (statement.only && isPartitioned(table) && childIdsOf(table).length > 0) || undefined,
+    ...indexOptionsOf(table, statement),
+    ...methodParts(table, columns, method, statement.storage),
+    ...(isBuilding ? { isBuilding } : {}),
+  });
+  yield* requireExecuteOnIndex(editor, table, index);
+  yield* editor.takeName(schema, name, { kind: 'index', id: table.id });
+  const after = builder.finish();
+  yield* editor.write(after);
+  if (buildLater === undefined || !isBuilding) yield* rows.fillIndex(after, index);
+  else {
+    const build = { tableId: table.id, indexId: index.id };
+    yield* noteBuild(editor, build);
+    buildLater({ ...build, name });
+  }
+}
+
+/** Creates a schema. Does not run the schema elements that the statement may contain. */
+export function* createSchema(
+  editor: SchemaEditor,
+  statement: CreateSchema,
+): Steps<{ readonly name: string; readonly owner: number }> {
+  const { authorization } = statement;
+  const owner = authorization === undefined ? undefined : yield* newOwner(editor, authorization);
+  const isNamed = authorization !== undefined && authorization.who === undefined;
+  const name = statement.name ?? (isNamed ? authorization.name : owner?.name) ?? '';
+  const { catalog } = editor.ports;
+  const made = { name, owner: owner?.oid ?? editor.ports.user.oid };
+  yield* editor.requireCreateSchemaPrivilege();
+  if (statement.ifNotExists && (yield* catalog.hasSchema(name))) {
+    editor.ports.notice('42P06', `schema "${name}" already exists, skipping`);
+    return made;
+  }
+  yield* requireFreeSchemaName(editor, name);
+  yield* catalog.writeSchema({ name, oid: yield* editor.newObjectId() });
+  const kept = yield* ownedBy(editor, made.owner, 'n', undefined);
+  if (kept.owner === undefined && kept.acl === undefined) return made;
+  yield* editor.writeRoles(
+    withObject(yield* editor.rolesInTxn(), { kind: 'n', of: name, ...kept }),
+  );
+  return made;
+}

@@ -1,0 +1,278 @@
+/**
+ * Online index builds for large tables. The index is in the catalog from the start, so all writes maintain it, but no
+ * query reads it until it is complete (`IndexDescriptor.isBuilding`).
+ *
+ * The backfill consists of many small transactions (see sql/exec/indexes/index-filler.ts), so a failure does not roll it back.
+ * Instead, the session that runs it keeps the index's *build key* locked throughout. An unfinished index whose build
+ * key is unlocked has been abandoned. It is dropped by the leader of the catalog's range, or by the next statement that
+ * needs its name.
+ *
+ * The leader drops an index only if its build key was unlocked at two checks a minute apart.
+ */
+import type {
+  KvClient,
+  KvTxn,
+  LockOptions,
+  SessionTxn,
+} from '../../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../../src/base/steps.ts';
+import { run, wait } from '../../../../src/base/steps.ts';
+import { CatalogCache } from '../../../catalog/store/catalog-cache.ts';
+import { BUILD_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
+import { decodeGarbage, encodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
+import { BOOTSTRAP } from '../../../catalog/roles/roles-descriptor.ts';
+import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
+import { TxnCatalog, readAnywhere } from '../../../catalog/store/txn-catalog.ts';
+import { internalError } from '../../../errors/sql-error.ts';
+import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
+import { KINDS } from '../../all-kinds.ts';
+import { ObjectIds } from '../../../ddl/object-ids.ts';
+import { SchemaEditor } from '../../../ddl/schema-editor.ts';
+
+export interface NamedBuild extends IndexBuild {
+  readonly name: string;
+}
+
+const TXN_BYTES = 1 << 20;
+const TRIES_MAX = 50;
+const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
+
+/** Writes the build record for an index that the transaction has just created. */
+export function* noteBuild(editor: SchemaEditor, build: IndexBuild): Steps<void> {
+  const key = buildKey(build.tableId, build.indexId);
+  yield* wait(editor.ports.txn.put(key, encodeGarbage(build), undefined));
+}
+
+/** Locks the build key until the transaction ends. Returns false if another transaction has locked it. */
+async function tryLockBuild(txn: KvTxn, build: IndexBuild): Promise<boolean> {
+  const key = buildKey(build.tableId, build.indexId);
+  try {
+    await txn.lock([key], undefined, { ...LOCK, wait: 'nowait' });
+    return true;
+  } catch (error) {
+    if (error instanceof KvError && error.code === 'lock_not_available') return false;
+    throw error;
+  }
+}
+
+/** Keeps the build key locked while the index is being filled. */
+export class BuildLock {
+  readonly #kv: KvClient;
+  readonly #signal: AbortSignal;
+  readonly #build: IndexBuild;
+  #txn: KvTxn | undefined;
+  #renewing: Promise<void> | undefined;
+
+  constructor(kv: KvClient, signal: AbortSignal, build: IndexBuild) {
+    this.#kv = kv;
+    this.#signal = signal;
+    this.#build = build;
+  }
+
+  /**
+   * Takes the lock again in case it was lost. Concurrent callers share one request, because a transaction can have only
+   * one in flight.
+   */
+  renew(): Promise<void> {
+    this.#renewing ??= this.#lock().finally(() => (this.#renewing = undefined));
+    return this.#renewing;
+  }
+
+  /**
+   * Locks the build key. If the leader of the catalog's range has failed, the lock and its transaction are lost, so
+   * this retries with a new transaction.
+   */
+  async #lock(): Promise<void> {
+    for (let tries = 1; ; tries++) {
+      this.#txn ??= this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#signal });
+      try {
+        await tryLockBuild(this.#txn, this.#build);
+        return;
+      } catch (error) {
+        this.release();
+        if (!canRepeat(error) || tries >= TRIES_MAX) throw error;
+      }
+    }
+  }
+
+  release(): void {
+    this.#txn?.rollback();
+    this.#txn = undefined;
+  }
+}
+
+function canRepeat(error: unknown): boolean {
+  return error instanceof KvError && error.retry !== 'never';
+}
+
+/**
+ * Marks the index as complete, which makes it visible to queries. Returns false if the index or its table has been
+ * dropped.
+ */
+export function publishIndex(kv: KvClient, build: IndexBuild): Promise<boolean> {
+  return changeIndex(kv, build, function* (editor, table, index): Steps<void> {
+    const builder = TableBuilder.change(table);
+    builder.indexes = builder.indexes.map((other) =>
+      other.id === index.id ? { ...other, isBuilding: undefined } : other,
+    );
+    yield* editor.write(builder.finish());
+  });
+}
+
+/** Drops an index that will not be completed, if it still exists. */
+export function abandonIndex(kv: KvClient, build: IndexBuild): Promise<boolean> {
+  return changeIndex(kv, build, (editor, table, index) => dropIndex(editor, table, index));
+}
+
+export function* dropIndex(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<void> {
+  const builder = TableBuilder.change(table);
+  builder.indexes = builder.indexes.filter((other) => other.id !== index.id);
+  yield* editor.ports.catalog.removeName(table.schema, index.name);
+  yield* editor.write(builder.finish());
+  yield* editor.discard(table, [index]);
+}
+
+/** Returns the unfinished indexes, both those being filled and those that were abandoned. */
+export function buildsIn(kv: KvClient, signal: AbortSignal): Promise<readonly IndexBuild[]> {
+  return inTxn(kv, signal, function* (txn): Steps<readonly IndexBuild[]> {
+    const found: IndexBuild[] = [];
+    const cursor = txn.scan(BUILD_SPAN, undefined);
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      found.push(...rows.map(({ value }) => decodeGarbage(value)));
+    }
+    return found;
+  });
+}
+
+/** Drops the index if its build key is not locked, which means that no backfill is running. */
+export async function dropIfAbandoned(kv: KvClient, build: IndexBuild): Promise<boolean> {
+  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: new AbortController().signal });
+  try {
+    if (!(await tryLockBuild(txn, build))) return false;
+    await abandonIndex(kv, build);
+    return true;
+  } finally {
+    txn.rollback();
+  }
+}
+
+/**
+ * Deletes the build record and applies `change` in one transaction, which is retried after a conflict. Returns false if
+ * the index is no longer being built. It runs without a session, so canceling a statement that waits for it does not
+ * interrupt it.
+ */
+async function changeIndex(
+  kv: KvClient,
+  build: IndexBuild,
+  change: (editor: SchemaEditor, table: TableDescriptor, index: IndexDescriptor) => Steps<void>,
+): Promise<boolean> {
+  const { signal } = new AbortController();
+  for (let tries = 1; ; tries++) {
+    try {
+      return await inTxn(kv, signal, function* (txn): Steps<boolean> {
+        yield* wait(txn.delete(buildKey(build.tableId, build.indexId), undefined));
+        const found = yield* readAnywhere(txn, build.tableId);
+        if (found?.descriptor.kind !== 'table') return false;
+        const table = found.descriptor;
+        const editor = editorOf(kv, txn, signal, found.database);
+        const index = table.indexes.find(({ id }) => id === build.indexId);
+        if (index?.isBuilding !== true) return false;
+        yield* change(editor, table, index);
+        return true;
+      });
+    } catch (error) {
+      if (!canRepeat(error) || tries >= TRIES_MAX) throw error;
+    }
+  }
+}
+
+async function inTxn<T>(
+  kv: KvClient,
+  signal: AbortSignal,
+  work: (txn: SessionTxn) => Steps<T>,
+): Promise<T> {
+  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+  try {
+    const result = await run(work(txn));
+    await txn.commit();
+    return result;
+  } finally {
+    txn.rollback();
+  }
+}
+
+/** Creates a schema editor without a session. It supports only changes that touch no rows and bind no expressions. */
+function editorOf(
+  kv: KvClient,
+  txn: SessionTxn,
+  signal: AbortSignal,
+  database: number,
+): SchemaEditor {
+  const none = (): never => {
+    throw internalError('a background schema change tried to use a session');
+  };
+  return new SchemaEditor({
+    catalog: new TxnCatalog(txn, kv, new CatalogCache(database), { signal }),
+    txn,
+    lock: LOCK,
+    searchPath: [],
+    checkBody: none,
+    kinds: KINDS,
+    truncating: none,
+    isChanging: () => false,
+    currentSetting: none,
+    unsettled: new Map(),
+    objectIds: new ObjectIds(kv),
+    rows: {
+      fillIndex: none,
+      rewrite: none,
+      verifyNotNull: none,
+      verifyCheck: none,
+      verifyColumn: none,
+      verifyForeignKey: none,
+      allRowsSatisfy: none,
+      isEmpty: none,
+      isLarge: none,
+      statistics: none,
+    },
+    expressions: {
+      defaultSql: none,
+      checkSql: none,
+      generatedSql: none,
+      withType: none,
+      columnsOf: none,
+      constantOf: none,
+      valueOf: none,
+      valueCheck: none,
+      view: none,
+      policyCondition: none,
+      standardBody: none,
+      triggerCondition: none,
+      indexExpression: none,
+      indexCondition: none,
+      conversion: none,
+    },
+    uniqueInt: none,
+    nodes: none,
+    at: (_, work) => work(),
+    notice: none,
+    warn: none,
+    lastNumber: none,
+    setLastNumber: none,
+    yieldIfDue: () => wait(undefined),
+    copySequenceState: none,
+    buildLater: undefined,
+    hasPendingEvents: () => false,
+    user: { oid: BOOTSTRAP, sessionOid: BOOTSTRAP, login: '' },
+    settingOf: none,
+    timestampOf: none,
+    randomBytes: none,
+    pause: none,
+  });
+}

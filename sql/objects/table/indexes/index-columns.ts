@@ -1,0 +1,93 @@
+/** Converts the column list and predicate of CREATE INDEX to the form that the catalog stores. */
+import { must } from '../../../../src/base/assert.ts';
+import type { Steps } from '../../../../src/base/steps.ts';
+import type { IndexColumn, TableDescriptor } from '../../../catalog/descriptors.ts';
+import { nameOfElement, withCollateOutside } from '../../../catalog/tables/index-parts.ts';
+import { collationOf } from '../../../catalog/system/type-facts.ts';
+import { INDEX_COLUMNS_MAX } from '../../../catalog/tables/table-builder.ts';
+import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import type { IndexElement } from '../../../parser/ast/ast-change.ts';
+import type { SqlType } from '../../../types/sql-type.ts';
+import { findCollation } from '../../collation/find-collation.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import type { IndexMethod } from '../../../catalog/tables/operator-classes.ts';
+import { operatorClassOf } from './index-methods.ts';
+import { outputName } from '../../../binder/queries/output-name.ts';
+import { typesNamedTransitively } from '../../../ddl/named-types.ts';
+import { withConfigurations } from '../../../ddl/search-lookup.ts';
+import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
+import type { IndexDescriptor } from '../../../catalog/descriptors.ts';
+import type { Expr } from '../../../parser/ast/ast.ts';
+
+export function* indexColumnsOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  elements: readonly IndexElement[],
+  method: IndexMethod = 'btree',
+): Steps<IndexColumn[]> {
+  if (elements.length > INDEX_COLUMNS_MAX) {
+    const message = `cannot use more than ${INDEX_COLUMNS_MAX} columns in an index`;
+    throw new SqlError(SQLSTATE.TOO_MANY_COLUMNS, message);
+  }
+  const columns: IndexColumn[] = [];
+  for (const element of elements.map(withCollateOutside)) {
+    const { type, ...value } = yield* indexedValue(editor, table, element);
+    const { descending, nullsFirst = descending } = element;
+    const collation = element.collation && (yield* findCollation(editor, element.collation, type));
+    const isOfValue = collation?.oid === collationOf(type);
+    columns.push({
+      ...value,
+      isDescending: descending,
+      isNullsFirst: nullsFirst,
+      collationId: isOfValue ? undefined : collation?.oid,
+      operatorClass: yield* operatorClassOf(editor, method, element, type),
+    });
+  }
+  return columns;
+}
+
+/** Returns the column or expression names from which an index name is generated. */
+export function namesOfElements(elements: readonly IndexElement[]): string[] {
+  return elements.map((element) => {
+    const shown = element.column ?? outputName(must(element.expr));
+    return shown === '?column?' ? 'expr' : shown;
+  });
+}
+
+function* indexedValue(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  element: IndexElement,
+): Steps<Pick<IndexColumn, 'columnId' | 'expression'> & { readonly type: SqlType }> {
+  const name = nameOfElement(element);
+  if (name !== undefined) {
+    const column = table.columns.find((each) => each.name === name && !each.isHidden);
+    if (column !== undefined) return { columnId: column.id, type: column.type };
+    throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${name}" does not exist`);
+  }
+  const { expr, configurations } = yield* withConfigurations(editor, must(element.expr));
+  const types = yield* typesNamedTransitively(editor, expr, table.columns);
+  const naming = { ...withEmbeddedTypes(table, types), configurations };
+  const bound = editor.ports.expressions.indexExpression(expr, naming);
+  const expression = { ...bound, configurations, types };
+  const { type } = expression;
+  // ORDER BY would match this expression and wrongly assume that the index is sorted in the collation's order.
+  if (type.collation?.isExplicit === true && type.collation.locale !== undefined) {
+    const hint = 'Put COLLATE after the whole index expression.';
+    throw notSupported('COLLATE inside this index expression is not supported', hint);
+  }
+  return { columnId: 0, expression, type };
+}
+
+/** Binds the WHERE clause of a partial index. */
+export function* indexConditionOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  expr: Expr | undefined,
+): Steps<Pick<IndexDescriptor, 'where' | 'whereTypes'>> {
+  if (expr === undefined) return {};
+  const whereTypes = yield* typesNamedTransitively(editor, expr, table.columns);
+  const where = editor.ports.expressions.indexCondition(expr, withEmbeddedTypes(table, whereTypes));
+  return { where, whereTypes };
+}

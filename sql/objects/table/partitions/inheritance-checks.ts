@@ -1,0 +1,82 @@
+/**
+ * CHECK constraints in an inheritance tree. A child merges all inherited and local definitions with the same name into
+ * one constraint.
+ */
+import type { Steps } from '../../../../src/base/steps.ts';
+import type { CheckDescriptor } from '../../../catalog/descriptors.ts';
+import { isPartition } from '../../../catalog/partitions/inheritance-tree.ts';
+import type { CheckConstraint } from '../../../parser/ast/ast-schema.ts';
+import { parseExpression } from '../../../parser/parse.ts';
+import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
+import { SqlError } from '../../../errors/sql-error.ts';
+import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import type { Alteration } from '../alteration.ts';
+import { bindCheck } from '../create-table.ts';
+import { checkConflict, conditionOf } from './inheritance-rules.ts';
+
+/** Adds a parent's CHECK constraint to a child. Returns false if the child already has it. */
+export function inheritCheck(alteration: Alteration, check: CheckDescriptor): boolean {
+  const { name, isNotValidated = false } = check;
+  const own = alteration.builder.checks.find((each) => each.name === name);
+  if (own !== undefined && conditionOf(own) === conditionOf(check)) {
+    requireMergeable(alteration, own, { isNotValidated });
+    return false;
+  }
+  const { editor, builder } = alteration;
+  if (builder.hasConstraint(name)) {
+    const message = `constraint "${name}" for relation "${builder.name}" already exists`;
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+  }
+  // The check keeps the parent's functions and types. Its names are not resolved again.
+  const { expressions, rows } = editor.ports;
+  const { types } = check;
+  const expr = parseExpression(conditionOf(check));
+  const sql = expressions.checkSql(expr, withEmbeddedTypes(builder.finish(), types));
+  const added: CheckDescriptor = {
+    name,
+    sql,
+    types,
+    isInherited: true,
+    isNotValidated: isNotValidated || undefined,
+  };
+  builder.checks = [...builder.checks, added];
+  if (!isNotValidated) alteration.verify.push(() => rows.verifyCheck(builder.finish(), added));
+  return true;
+}
+
+/**
+ * Handles ADD CONSTRAINT for a CHECK that the table so far only inherits. The constraint becomes local too, so it
+ * remains if the parent drops its own. Returns false if `given` is a different constraint.
+ */
+export function* makeCheckLocal(alteration: Alteration, given: CheckConstraint): Steps<boolean> {
+  const { editor, before, builder } = alteration;
+  const own = builder.checks.find(({ name }) => name === given.name);
+  if (own?.isInherited !== true || isPartition(before)) return false;
+  if (conditionOf(own) !== conditionOf(yield* bindCheck(editor, builder, given.expr))) return false;
+  if (given.noInherit) throw checkConflict(own, 'inherited', `relation "${before.name}"`);
+  requireMergeable(alteration, own, { isNotValidated: given.notValid });
+  noteMerged(alteration, own.name);
+  builder.checks = builder.checks.map((each) =>
+    each === own ? { ...each, isInherited: undefined } : each,
+  );
+  return true;
+}
+
+export function noteMerged({ editor }: Alteration, name: string): void {
+  editor.ports.notice('00000', `merging constraint "${name}" with inherited definition`);
+}
+
+/**
+ * Checks that the child's constraint can be merged with an inherited one. It must not be NO INHERIT, and it must be
+ * valid if the parent's constraint is valid.
+ */
+function requireMergeable(
+  { before }: Alteration,
+  own: CheckDescriptor,
+  { isNotValidated }: { readonly isNotValidated: boolean },
+): void {
+  const relation = `relation "${before.name}"`;
+  if (own.noInherit === true) throw checkConflict(own, 'non-inherited', relation);
+  if (own.isNotValidated === true && !isNotValidated)
+    throw checkConflict(own, 'NOT VALID', relation);
+}

@@ -1,0 +1,219 @@
+/** The invariants of tables in an inheritance or partition tree, which apply whichever statement changed the table. */
+import type { Steps } from '../../../../src/base/steps.ts';
+import type {
+  CheckDescriptor,
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../../catalog/descriptors.ts';
+import { namedIndexes } from '../../../catalog/descriptors.ts';
+import { textInIndex, usesColumn } from '../../../catalog/tables/index-parts.ts';
+import { isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
+import type { PartitionKey } from '../../../catalog/partitions/inheritance.ts';
+import { indexOfKey } from '../../../catalog/partitions/partition-map.ts';
+import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { parseExpression } from '../../../parser/parse.ts';
+import type { SqlType } from '../../../types/sql-type.ts';
+import { typeOid } from '../../../types/sql-type.ts';
+import { tableWithId } from './inheritance-links.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+
+export function invalidTable(message: string, hint?: string): SqlError {
+  return new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message, { hint });
+}
+
+export function wrongTable(message: string, detail?: string): SqlError {
+  return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { detail });
+}
+
+export function mismatch(message: string, detail?: string): SqlError {
+  return new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
+}
+
+export function inheritableChecks({
+  checks,
+}: Pick<TableDescriptor, 'checks'>): readonly CheckDescriptor[] {
+  return checks.filter(({ noInherit }) => noInherit !== true);
+}
+
+/** Returns a CHECK condition without table qualifiers, so that it can be compared between tables. */
+export function conditionOf({ sql }: Pick<CheckDescriptor, 'sql'>): string {
+  return textInIndex(parseExpression(sql));
+}
+
+/**
+ * Checks the restrictions on a partitioned table after a statement. `before` is its descriptor from before the
+ * statement.
+ */
+export function* checkPartitioned(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  before: TableDescriptor | undefined,
+): Steps<void> {
+  const key = table.family?.key;
+  if (key === undefined) return;
+  for (const column of before?.columns ?? []) {
+    if (!table.columns.some(({ id }) => id === column.id))
+      rejectIfInPartitionKey(before, column.name, 'drop');
+  }
+  for (const index of namedIndexes(table)) checkIndex(table, key, index);
+  if (inheritableChecks(table).length < table.checks.length) {
+    throw invalidTable(`cannot add NO INHERIT constraint to partitioned table "${table.name}"`);
+  }
+  const unchecked = table.foreignKeys.find(({ isNotValidated }) => isNotValidated === true);
+  if (unchecked === undefined) return;
+  const { name } = yield* tableWithId(editor, unchecked.referencedTableId);
+  throw wrongTable(
+    `cannot add NOT VALID foreign key on partitioned table "${table.name}" referencing relation "${name}"`,
+    'This feature is not yet supported on partitioned tables.',
+  );
+}
+
+export function rejectIfInPartitionKey(
+  table: TableDescriptor | undefined,
+  name: string,
+  verb: string,
+): void {
+  const key = table?.family?.key;
+  const column = table?.columns.find((each) => each.name === name && !each.isHidden);
+  if (key === undefined || column === undefined || !usesColumn(indexOfKey(key), column)) return;
+  throw invalidTable(
+    `cannot ${verb} column "${name}" because it is part of the partition key of relation "${table?.name}"`,
+  );
+}
+
+/**
+ * Checks that a unique index includes all partition key columns. Each partition enforces uniqueness only among its own
+ * rows, so equal keys must go to the same partition.
+ */
+function checkIndex(table: TableDescriptor, key: PartitionKey, index: IndexDescriptor): void {
+  if (!index.isUnique && !index.isConstraint) return;
+  if (index.columns.some(({ exclusion }) => exclusion !== undefined)) {
+    throw notSupported('exclusion constraints are not supported on partitioned tables');
+  }
+  const what = index === table.primary || index.isPrimaryKey === true ? 'PRIMARY KEY' : 'UNIQUE';
+  for (const { columnId, expression } of key.columns) {
+    if (expression !== undefined) {
+      throw notSupported(`unsupported ${what} constraint with partition key definition`).with({
+        detail: `${what} constraints cannot be used when partition keys include expressions.`,
+      });
+    }
+    if (index.columns.some((column) => column.columnId === columnId)) continue;
+    const name = table.columns.find(({ id }) => id === columnId)?.name;
+    throw notSupported(
+      'unique constraint on partitioned table must include all partitioning columns',
+    ).with({
+      detail: `${what} constraint on table "${table.name}" lacks column "${name}" which is part of the partition key.`,
+    });
+  }
+}
+
+/** Checks that a child has not dropped a column, constraint or index that it still inherits from `parent`. */
+export function checkInheritedPartsKept(
+  parent: TableDescriptor,
+  before: TableDescriptor,
+  table: TableDescriptor,
+): void {
+  const isLost = <T>(
+    of: (table: TableDescriptor) => readonly T[],
+    is: (part: T) => boolean,
+  ): T | undefined => (of(table).some(is) ? undefined : of(before).find(is));
+  const inherited = (name: string): SqlError =>
+    invalidTable(`cannot drop inherited constraint "${name}" of relation "${table.name}"`);
+  const names = new Set(table.columns.map(({ name }) => name));
+  const column = parent.columns.find(({ name, isHidden }) => !isHidden && !names.has(name));
+  if (column !== undefined) throw invalidTable(`cannot drop inherited column "${column.name}"`);
+  for (const check of inheritableChecks(parent)) {
+    const lost = isLost(inheritableChecks, ({ name }) => name === check.name);
+    if (lost !== undefined) throw inherited(lost.name);
+  }
+  for (const key of parent.foreignKeys) {
+    const lost = isLost(
+      ({ foreignKeys }) => foreignKeys,
+      ({ parentOid }) => parentOid === key.oid,
+    );
+    if (lost !== undefined) throw inherited(lost.name);
+  }
+  for (const index of namedIndexes(parent)) {
+    const lost = isLost(namedIndexes, ({ parentOid }) => parentOid === index.oid);
+    if (lost?.isConstraint === true) throw inherited(lost.name);
+    if (lost === undefined) continue;
+    throw new SqlError(
+      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
+      `cannot drop index ${lost.name} because index ${index.name} requires it`,
+      { hint: `You can drop index ${index.name} instead.` },
+    );
+  }
+}
+
+/**
+ * Checks that `child` has matching columns and CHECK constraints to become a child of `parent`. Most mismatches throw
+ * 42804.
+ */
+export function requireCompatibleChild(parent: TableDescriptor, child: TableDescriptor): void {
+  const visible = (table: TableDescriptor): TableDescriptor['columns'] =>
+    table.columns.filter(({ isHidden }) => !isHidden);
+  const extra = visible(child).find(({ name }) => !visible(parent).some((c) => c.name === name));
+  if (extra !== undefined && isPartitioned(parent)) {
+    throw mismatch(
+      `table "${child.name}" contains column "${extra.name}" not found in parent "${parent.name}"`,
+      'The new partition may contain only the columns present in parent.',
+    );
+  }
+  for (const inherited of visible(parent)) {
+    const { name, isNotNull, generatedSql } = inherited;
+    const own = visible(child).find((column) => column.name === name);
+    if (own === undefined) throw mismatch(`child table is missing column "${name}"`);
+    requireSameType(child.name, own, inherited);
+    const must = (what: string): SqlError => mismatch(`column "${name}" in child table ${what}`);
+    if (isNotNull && !own.isNotNull) throw must('must be marked NOT NULL');
+    if (generatedSql === undefined || own.generatedSql === generatedSql) continue;
+    const isGenerated = own.generatedSql !== undefined;
+    throw must(
+      isGenerated ? 'has a conflicting generation expression' : 'must be a generated column',
+    );
+  }
+  for (const check of inheritableChecks(parent)) {
+    const own = child.checks.find(({ name }) => name === check.name);
+    if (own === undefined) throw mismatch(`child table is missing constraint "${check.name}"`);
+    const shown = `child table "${child.name}"`;
+    if (conditionOf(own) !== conditionOf(check)) {
+      throw mismatch(`${shown} has different definition for check constraint "${check.name}"`);
+    }
+    if (own.noInherit === true) throw checkConflict(own, 'non-inherited', shown);
+    if (own.isNotValidated === true && check.isNotValidated !== true) {
+      throw checkConflict(own, 'NOT VALID', shown);
+    }
+  }
+}
+
+/** Compares two column types, including their modifiers. A domain differs from its base type. */
+export function isSameColumnType(a: SqlType, b: SqlType): boolean {
+  return typeOid(a) === typeOid(b) && a.modifier === b.modifier;
+}
+
+export function requireSameType(
+  childName: string,
+  own: ColumnDescriptor,
+  { name, type }: ColumnDescriptor,
+): void {
+  const differs = (what: string): string =>
+    `child table "${childName}" has different ${what} for column "${name}"`;
+  if (!isSameColumnType(own.type, type)) throw mismatch(differs('type'));
+  if (own.type.collation?.oid !== type.collation?.oid) {
+    throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'));
+  }
+}
+
+/**
+ * Builds the error for a CHECK constraint that cannot be merged with the one of the same name and condition in `table`.
+ */
+export function checkConflict(
+  { name }: CheckDescriptor,
+  existing: 'inherited' | 'non-inherited' | 'NOT VALID',
+  table: string,
+): SqlError {
+  const message = `constraint "${name}" conflicts with ${existing} constraint on ${table}`;
+  return new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+}

@@ -1,0 +1,99 @@
+/**
+ * Deparses defaults and domain checks in PostgreSQL's format. The format matters because clients infer a default's type
+ * from its text.
+ */
+import type { Expr } from '../../parser/ast/ast.ts';
+import { columnNames } from '../../parser/ast/column-names.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { printExpression, quoteLiteral } from '../../parser/print/print.ts';
+import type { SqlType, DomainCheck } from '../../types/sql-type.ts';
+import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
+import { writtenType } from '../../catalog/types/type-names.ts';
+import { deparseExpression } from '../../parser/print/print-pretty.ts';
+import { withoutDomain } from '../../types/sql-type.ts';
+import type { RoutineParameter } from '../../catalog/routines/routines.ts';
+import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import { withCurrentNames } from './deparse-view.ts';
+
+const columns = new Map<string, ReadonlySet<string>>();
+const COLUMNS_MAX = 10_000;
+
+/** Returns the names of the columns that a CHECK expression references. */
+export function columnsOfSql(sql: string): ReadonlySet<string> {
+  let found = columns.get(sql);
+  if (found === undefined) {
+    found = new Set(columnNames(parseExpression(sql)));
+    if (columns.size >= COLUMNS_MAX) columns.clear();
+    columns.set(sql, found);
+  }
+  return found;
+}
+
+type Defaulted = Pick<ColumnDescriptor, 'type'> &
+  Partial<Pick<ColumnDescriptor, 'defaultSql' | 'generatedSql'>>;
+
+const defaults = new WeakMap<Defaulted, string>();
+
+/**
+ * Deparses a column default as PostgreSQL does, for example `'x'::text`, `nextval('public.t_a_seq'::regclass)` or
+ * `'-1'::integer`.
+ */
+export function deparseDefault(column: Defaulted): string {
+  let shown = defaults.get(column);
+  if (shown === undefined) {
+    shown = deparseDefaultSql(column.defaultSql ?? column.generatedSql ?? 'NULL', column.type);
+    defaults.set(column, shown);
+  }
+  return shown;
+}
+
+export function deparseDefaultSql(sql: string, type: SqlType): string {
+  return deparse(parseExpression(sql), withoutDomain(type));
+}
+
+/** Deparses a routine parameter's default, or returns undefined if the parameter has none. */
+export function deparseParameterDefault(
+  schema: SchemaSnapshot,
+  { defaultSql, defaultUses = [], type: then }: RoutineParameter,
+): string | undefined {
+  const type = schema.currentType(then);
+  if (defaultSql === 'NULL') return `NULL::${writtenType(type)}`;
+  if (defaultSql === undefined) return undefined;
+  const expr = withCurrentNames(parseExpression(defaultSql), defaultUses, (id) =>
+    schema.descriptor(id),
+  );
+  return deparseDefaultSql(printExpression(expr), type);
+}
+
+/** Matches a string literal, a quoted identifier, or the keyword VALUE in a domain constraint. */
+const QUOTED_OR_VALUE = /'(?:[^']|'')*'|"(?:[^"]|"")*"|(?<![.:\w])value(?![\w(])/g;
+
+export function deparseDomainCheck(
+  { sql, isNotValidated }: DomainCheck,
+  isPretty: boolean,
+): string {
+  const condition = deparseExpression(parseExpression(sql), isPretty).replaceAll(
+    QUOTED_OR_VALUE,
+    (word) => (word === 'value' ? 'VALUE' : word),
+  );
+  return `CHECK (${condition})${isNotValidated === true ? ' NOT VALID' : ''}`;
+}
+
+function deparse(expr: Expr, type: SqlType): string {
+  switch (expr.kind) {
+    case 'string':
+      return `${quoteLiteral(expr.value)}::${writtenType(type)}`;
+    case 'unary':
+      return expr.operator === '-' && expr.operand.kind === 'number'
+        ? `'-${expr.operand.text}'::${expr.operand.isInteger ? 'integer' : 'numeric'}`
+        : printExpression(expr);
+    case 'function call': {
+      const [sequence] = expr.args;
+      return expr.name === 'nextval' && sequence?.kind === 'string'
+        ? `nextval(${quoteLiteral(sequence.value)}::regclass)`
+        : printExpression(expr);
+    }
+    default:
+      return printExpression(expr);
+  }
+}

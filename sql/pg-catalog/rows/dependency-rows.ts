@@ -1,0 +1,147 @@
+/** The rows of `pg_depend`: the edges that the descriptors declare, and those that follow from names and keys. */
+import { must } from '../../../src/base/assert.ts';
+import type {
+  Address,
+  CatalogAddress,
+  Dependency,
+  DependencyType,
+} from '../../catalog/dependencies.ts';
+import type { Descriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
+import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named-relations.ts';
+import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
+import { CLASS, classOf } from '../../catalog/system/oids.ts';
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { isSystemRelation } from '../../catalog/system/system-table.ts';
+import { kindAt, referencesOf } from '../../ddl/object-kind.ts';
+import { KINDS } from '../../objects/all-kinds.ts';
+import { isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
+import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import type { RelationFacts } from '../relation-facts.ts';
+import { SchemaSnapshot } from '../schema-snapshot.ts';
+import { TEMPLATE_OIDS } from './search-rows.ts';
+import { LANGUAGE_OIDS } from './server-rows.ts';
+import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
+
+/** The values of `deptype`. PostgreSQL has no counterpart of embedded copies. */
+const LETTERS: Readonly<Record<DependencyType, string | undefined>> = {
+  normal: 'n',
+  auto: 'a',
+  internal: 'i',
+  extension: 'e',
+  'partition parent': 'P',
+  'partition table': 'S',
+  embedded: undefined,
+};
+
+function depends(
+  object: CatalogAddress,
+  on: CatalogAddress,
+  type: DependencyType = 'normal',
+): SystemRow {
+  const [classid, objid, objsubid = 0] = object;
+  const [refclassid, refobjid, refobjsubid = 0] = on;
+  return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: LETTERS[type] };
+}
+
+/** Yields the rows of a descriptor's edges. `find` must know the relations and routines that they lead to. */
+function* declaredRows(
+  holder: Descriptor,
+  find: (id: number) => Descriptor | undefined,
+): Iterable<SystemRow> {
+  const shown = (address: Address): CatalogAddress => {
+    const found = address.id === holder.id ? holder : find(address.id);
+    return kindAt(KINDS, address, found).catalogAddress(address, found);
+  };
+  // The columns that a foreign key references come from `ReferencedKey`, which changes less often than their table.
+  const isOfKey = ({ from, to, type }: Dependency): boolean =>
+    from.kind === 'constraint' && to.kind === 'column' && type === 'normal';
+  for (const edge of referencesOf(KINDS, holder)) {
+    if (LETTERS[edge.type] !== undefined && !isOfKey(edge))
+      yield depends(shown(edge.from), shown(edge.to), edge.type);
+  }
+}
+
+/**
+ * Adds the ids of the relations that a descriptor names in strings, for data of an older release that no DDL statement
+ * has migrated yet.
+ */
+function linked(holder: Descriptor, schema: SchemaSnapshot): Descriptor {
+  if (!mayNameRelations(holder)) return holder;
+  const namedRelations = [...relationTextsOf(holder)].flatMap((text) => {
+    const { schemas, name } = placesOf(holder, text);
+    const [found] = schemas.flatMap((each) => schema.named(each, name) ?? []);
+    return found === undefined || found.kind === 'index' ? [] : { text, relationId: found.id };
+  });
+  return namedRelations.length === 0 ? holder : { ...holder, namedRelations };
+}
+
+export function* relationDependencyRows(
+  facts: RelationFacts,
+  schema: SchemaSnapshot,
+): Iterable<SystemRow> {
+  const { relation, namespace, others, referencedKeys } = facts;
+  if (isSystemRelation(relation)) return;
+  yield depends([CLASS.relation, relation.id], [CLASS.schema, namespace]);
+  yield* declaredRows(linked(relation, schema), (id) => others.get(id));
+  for (const [i, { oid }] of relation.kind === 'table' ? relation.foreignKeys.entries() : []) {
+    const own: CatalogAddress = [CLASS.constraint, must(oid)];
+    const { tableId, indexOid, numbers } = must(referencedKeys[i]);
+    for (const number of numbers) yield depends(own, [CLASS.relation, tableId, number]);
+    if (indexOid !== undefined) yield depends(own, [CLASS.relation, indexOid]);
+  }
+}
+
+export function* typeDependencyRows(
+  type: TypeDescriptor,
+  namespace: number,
+  schema: SchemaSnapshot,
+): Iterable<SystemRow> {
+  const own: CatalogAddress = [CLASS.type, type.id];
+  if (!isFixedOid(type.id)) yield depends(own, [CLASS.schema, namespace]);
+  if (type.attributes !== undefined) yield depends([CLASS.relation, type.id], own, 'internal');
+  yield* declaredRows(linked(type, schema), (id) => schema.descriptor(id));
+}
+
+export function* routineDependencyRows(
+  routine: RoutineDescriptor,
+  schema: SchemaSnapshot,
+): Iterable<SystemRow> {
+  const own: CatalogAddress = [classOf(routine), routine.id];
+  if (routine.word !== 'cast') yield depends(own, [CLASS.schema, schema.schemaOid(routine.schema)]);
+  if (routine.language === 'plpgsql') yield depends(own, [CLASS.language, LANGUAGE_OIDS.plpgsql]);
+  yield* declaredRows(routine, (id) => schema.descriptor(id));
+  const unresolved =
+    resolvedBodyOf(routine) === undefined ? standardBodyOf(schema, routine) : undefined;
+  for (const used of [...(unresolved?.uses ?? []), ...usedByDefaults(schema, routine)])
+    yield depends(own, used);
+}
+
+/** Yields the rows of collations and text search objects. */
+export function* otherDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const object of [...schema.collations, ...schema.searchObjects]) {
+    yield depends([classOf(object), object.id], [CLASS.schema, schema.schemaOid(object.schema)]);
+    yield* declaredRows(object, (id) => schema.descriptor(id));
+  }
+}
+
+/** Marks the members of extensions. Dumps then omit them and rely on CREATE EXTENSION. */
+export function* extensionMemberRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { name, oid } of extensions) {
+    for (const member of membersOf(name))
+      yield depends(member, [CLASS.extension, oid], 'extension');
+  }
+}
+
+function* membersOf(extension: string): Iterable<CatalogAddress> {
+  for (const { oid } of OPERATOR_CLASS_LIST.filter((each) => each.extension === extension)) {
+    yield [CLASS.operatorClass, oid];
+    yield [CLASS.operatorFamily, oid];
+  }
+  const type = TYPES_OF_EXTENSIONS.get(extension);
+  if (type !== undefined) yield [CLASS.type, type];
+  if (extension !== 'unaccent') return;
+  yield [CLASS.dictionary, must(SHIPPED_DICTIONARIES.get(extension))];
+  yield [CLASS.template, TEMPLATE_OIDS[extension]];
+}

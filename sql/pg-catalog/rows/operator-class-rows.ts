@@ -1,0 +1,77 @@
+/**
+ * Rows of `pg_am` for index methods, and rows of `pg_opclass` and `pg_opfamily` other than the default B-tree classes.
+ */
+import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import {
+  classOfColumn,
+  indexedType,
+  usesDefaultBtreeClass,
+} from '../../catalog/tables/index-classes.ts';
+import type { OperatorClass } from '../../catalog/tables/operator-classes.ts';
+import {
+  CLASS_TYPES,
+  METHOD_OIDS,
+  OPERATOR_CLASS_LIST,
+} from '../../catalog/tables/operator-classes.ts';
+import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { OPERATOR_CLASSES, operatorClassOf } from '../../catalog/system/type-facts.ts';
+import type { SchemaSnapshot } from '../schema-snapshot.ts';
+
+export function* indexMethodRows(): Iterable<SystemRow> {
+  for (const [amname, oid] of Object.entries(METHOD_OIDS)) yield { oid, amname, amtype: 'i' };
+}
+
+function isListedElsewhere({ method, name }: OperatorClass): boolean {
+  return method === 'btree' && OPERATOR_CLASSES.some(([, other]) => other === name);
+}
+
+/**
+ * Yields each available operator class with the name of its schema. An extension's classes are available only if it is
+ * installed.
+ */
+function* classesIn(schema: SchemaSnapshot): Iterable<readonly [OperatorClass, string]> {
+  for (const each of OPERATOR_CLASS_LIST) {
+    const { extension } = each;
+    const home = extension && schema.extensions.find(({ name }) => name === extension)?.schema;
+    if (isListedElsewhere(each) || (extension !== undefined && home === undefined)) continue;
+    yield [each, home ?? 'pg_catalog'];
+  }
+}
+
+/** Returns the schema of an operator class, or of its operator family, which has the same OID. */
+export function schemaOfOperatorClass(schema: SchemaSnapshot, oid: number): string | undefined {
+  if (OPERATOR_CLASSES.some(([each]) => each === oid)) return 'pg_catalog';
+  return [...classesIn(schema)].find(([each]) => each.oid === oid)?.[1];
+}
+
+export function* otherClassRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const [{ oid, name, type, method, isDefault }, home] of classesIn(schema)) {
+    yield {
+      oid,
+      opcname: name,
+      opcintype: CLASS_TYPES[type],
+      opcmethod: METHOD_OIDS[method],
+      opcdefault: isDefault,
+      opcfamily: oid,
+      opcnamespace: schema.schemaOid(home),
+      opcowner: BOOTSTRAP,
+    };
+  }
+}
+
+export function* otherFamilyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const [{ oid, name, method }, home] of classesIn(schema)) {
+    const opfnamespace = schema.schemaOid(home);
+    yield { oid, opfname: name, opfmethod: METHOD_OIDS[method], opfnamespace, opfowner: BOOTSTRAP };
+  }
+}
+
+export function classOidOf(
+  table: TableDescriptor,
+  index: IndexDescriptor,
+  column: IndexColumn,
+): number {
+  if (usesDefaultBtreeClass(index, column)) return operatorClassOf(indexedType(table, column));
+  return classOfColumn(table, index, column).oid;
+}
