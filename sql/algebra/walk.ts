@@ -12,8 +12,8 @@ import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } 
 import { outputColumns } from './rel.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
+import type { CalledRoutine } from '../functions/function-types.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -578,8 +578,8 @@ function callsVolatileSet(rel: Rel): boolean {
  * Returns the user-defined routines that an expression calls, which need a session to run. Subqueries are not
  * inspected.
  */
-export function routinesCalledBy(scalar: Scalar): RoutineDescriptor[] {
-  const found: RoutineDescriptor[] = [];
+export function routinesCalledBy(scalar: Scalar): CalledRoutine[] {
+  const found: CalledRoutine[] = [];
   someScalar(scalar, (part) => {
     if (part.kind === 'call' && part.fn.routine !== undefined) found.push(part.fn.routine);
     return false;

@@ -5,7 +5,7 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { formatUuid } from '../types/text/characters.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
-import type { EvalContext } from './eval-context.ts';
+import type { ClockContext, RandomContext } from './eval-context.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry, SetEntry } from './function-entry.ts';
 import { md5Hex } from './crypto/md5.ts';
@@ -31,7 +31,7 @@ function uuidOf(bytes: Uint8Array, version: number): string {
 }
 
 /** Generates a time-based (version 1) UUID. The MAC address field is random, which its multicast bit indicates. */
-function timeUuid(ctx: EvalContext): string {
+function timeUuid(ctx: ClockContext & RandomContext): string {
   const ticks = ctx.clockMicros() * 10n + GREGORIAN_TICKS;
   const bytes = Buffer.alloc(16);
   bytes.writeUInt32BE(Number(ticks & 0xffff_ffffn), 0);

@@ -11,7 +11,6 @@ import type { StepFloats, StepNumbers } from './aggregates/aggregate-steps.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { OrderedSetImpl } from './aggregates/ordered-sets.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 
 export type Volatility = 'immutable' | 'stable' | 'volatile';
 
@@ -63,6 +62,11 @@ export interface Signature {
   readonly volatility: Volatility;
 }
 
+/** A user-defined function. sql/catalog/evaluation-types.ts adds the rest of its descriptor. */
+export interface CalledRoutine {
+  readonly volatility: Volatility;
+}
+
 /**
  * A function resolved for a call. `argTypes[i]` is the type that argument i must have, and `argCasts[i]` is the cast to
  * that type.
@@ -70,7 +74,7 @@ export interface Signature {
 export interface ResolvedFunction {
   readonly name: string;
   /** Set for a user-defined function, whose call may have to wait. */
-  readonly routine?: RoutineDescriptor | undefined;
+  readonly routine?: CalledRoutine | undefined;
   /** True for the check of a domain whose constraints may have to wait. */
   readonly mayWait?: boolean | undefined;
   /** True if the implementation uses `EvalContext.objectNames`. */
@@ -88,7 +92,7 @@ export interface ResolvedFunction {
 /** A set-returning function resolved for a call in FROM or in a select list. It returns one datum per row. */
 export interface ResolvedSetFunction {
   readonly name: string;
-  readonly routine?: RoutineDescriptor | undefined;
+  readonly routine?: CalledRoutine | undefined;
   readonly argTypes: readonly SqlType[];
   readonly argCasts: readonly (Cast | undefined)[];
   /** In FROM, a composite result type is expanded into columns. */

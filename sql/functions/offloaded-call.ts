@@ -10,12 +10,12 @@ import type { CastContext } from '../types/casts/casts.ts';
 import { findCast } from '../types/casts/casts.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { hasTypeDefinition } from '../types/sql-type.ts';
-import type { FormatContext } from '../types/format-context.ts';
+import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOfOid } from '../types/type-registry.ts';
 import { listArray } from '../types/arrays/array.ts';
 import { resolveTimeZone } from '../types/zones/zone-names.ts';
-import type { CallTarget, EvalContext } from './eval-context.ts';
+import type { CallTarget, EvalContext, SettingsContext } from './eval-context.ts';
 import { resolveBinary } from './operators/operators.ts';
 import { resolveFunction, resolveSetFunction } from './scalar-functions.ts';
 
@@ -59,7 +59,7 @@ const NAMED_SETTINGS = [
   'pg_trgm.strict_word_similarity_threshold',
 ];
 
-export function callSettingsOf(ctx: EvalContext): CallSettings {
+export function callSettingsOf(ctx: ReadContext & SettingsContext): CallSettings {
   const { dateStyle, dateOrder, intervalStyle, extraFloatDigits, byteaOutput } = ctx;
   return {
     format: { dateStyle, dateOrder, intervalStyle, extraFloatDigits, byteaOutput },

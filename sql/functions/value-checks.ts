@@ -10,7 +10,7 @@ import { hasDomains } from '../types/user-types.ts';
 import { displayName } from '../types/type-registry.ts';
 import { withoutDomain } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { CalledRoutine } from './function-types.ts';
 
 export interface ValueCheck {
   /** True if the check always gives the same result for the same value. */
@@ -19,7 +19,7 @@ export interface ValueCheck {
    * One of the user-defined functions that the check calls, if any. Such a call may suspend the evaluation, for example
    * to read a table.
    */
-  readonly routine?: RoutineDescriptor | undefined;
+  readonly routine?: CalledRoutine | undefined;
   /** True if the check looks up object names, as a cast to `regclass` does. */
   readonly asksForNames?: boolean;
   /** True if the check may suspend the evaluation, as `nextval` does. */

@@ -24,6 +24,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluatingWhile } from '../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
 import type { Batch, Operator } from '../exec/operator.ts';
+import type { RoutineContext } from '../catalog/evaluation-types.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { parseStatements } from '../parser/parse.ts';
 import type {
@@ -69,7 +70,7 @@ function refuse(): never {
 /**
  * Returns a context that offers only the default formats and `callRoutine`. Reading any other property throws 0A000.
  */
-function contextWith(callRoutine: EvalContext['callRoutine']): EvalContext {
+function contextWith(callRoutine: RoutineContext['callRoutine']): EvalContext {
   const context = { ...DEFAULT_FORMAT, callRoutine };
   for (const name of Object.keys(FOLD_CONTEXT)) {
     if (!(name in context)) Object.defineProperty(context, name, { get: refuse });

@@ -4,13 +4,13 @@
  * wherever the error goes: to the client, to a PL/pgSQL handler, or into another error.
  */
 import { must } from '../../../src/base/assert.ts';
+import type { PrivilegeContext } from '../../catalog/evaluation-types.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';
 import { deparseIndexColumn } from '../../catalog/tables/index-parts.ts';
 import { hasPrivilege, relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -21,7 +21,7 @@ import { IndexCodec } from '../tables/table-codec.ts';
 const VALUE_LENGTH_MAX = 64;
 
 /** The output format for values, and the privileges of the user who will see them. */
-export type DetailContext = FormatContext & Pick<EvalContext, 'userPrivileges'>;
+export type DetailContext = FormatContext & PrivilegeContext;
 
 /** Determines which columns of a failing row are shown. */
 export interface RowShape {

@@ -19,13 +19,13 @@ import { INT4, TEXT, elementOf } from '../../types/sql-type.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { concatenate, withElement } from './array-concatenation.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { sliceOf } from './subscripts.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { must } from '../../../src/base/assert.ts';
 import { optional } from '../signature.ts';
+import type { FormatContext } from '../../types/format-context.ts';
 
 type MaybeArray = ArrayValue | null;
 
@@ -236,7 +236,7 @@ function joined(array: SqlType) {
     value: MaybeArray,
     delimiter: string | null,
     nullText: string | null | undefined,
-    ctx: EvalContext,
+    ctx: FormatContext,
   ): string | null => {
     if (value === null || delimiter === null) return null;
     const texts = value.elements.map((datum) =>

@@ -12,10 +12,10 @@ import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { cryptoError } from './block-ciphers.ts';
 import type { ArmorHeader } from './pgp-armor.ts';
 import { armor, armorHeaders, dearmor } from './pgp-armor.ts';
+import type { PgpContext } from './pgp-messages.ts';
 import { decryptMessage, encryptMessage } from './pgp-messages.ts';
 import { pgpOptions } from './pgp-options.ts';
 import { NO_IV, rawCrypt } from './raw-encryption.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { optional } from '../signature.ts';
 
 function bytesOf(value: string | Uint8Array): Buffer {
@@ -40,7 +40,7 @@ function encrypt(
   data: string | Uint8Array,
   password: string,
   options: string | undefined,
-  ctx: EvalContext,
+  ctx: PgpContext,
 ): Uint8Array {
   const plain = { data: bytesOf(data), isText: typeof data === 'string' };
   return encryptMessage(plain, passwordOf(password), pgpOptions(options ?? ''), ctx);
@@ -50,7 +50,7 @@ function decryptText(
   message: Uint8Array,
   password: string,
   given: string | undefined,
-  ctx: EvalContext,
+  ctx: PgpContext,
 ): string {
   const options = pgpOptions(given ?? '');
   const { data, isText } = decryptMessage(bytesOf(message), passwordOf(password), options, ctx);
@@ -62,7 +62,7 @@ function decryptBytes(
   message: Uint8Array,
   password: string,
   given: string | undefined,
-  ctx: EvalContext,
+  ctx: PgpContext,
 ): Uint8Array {
   const options = { ...pgpOptions(given ?? ''), 'convert-crlf': 0 };
   return decryptMessage(bytesOf(message), passwordOf(password), options, ctx).data;

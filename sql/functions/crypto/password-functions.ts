@@ -8,7 +8,7 @@ import { INT4, TEXT } from '../../types/sql-type.ts';
 import type { Stepwise } from './bcrypt.ts';
 import { bcrypt, decodeDigits, encodeDigits } from './bcrypt.ts';
 import { desCrypt } from './des-crypt.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { RandomContext, WaitContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { md5Hex } from './md5.ts';
@@ -28,7 +28,7 @@ const BCRYPT_SALT = /^\$2a\$(\d\d)\$([./A-Za-z0-9]{22})/;
 const DES_SALT = /^(_[./A-Za-z0-9]{8}|[./A-Za-z0-9]{2})/;
 const MD5_SALT = /^\$1\$([^$]{0,8})/;
 
-function hash(text: string, salt: string, ctx: EvalContext): string {
+function hash(text: string, salt: string, ctx: RandomContext & WaitContext): string {
   return ctx.inSteps(`${salt}\0${text}`, () => hashOf(Buffer.from(text, 'utf8'), salt));
 }
 
@@ -120,7 +120,7 @@ function digitsOf(value: number, count: number): string {
   return Array.from({ length: count }, (_, i) => DIGITS[(value >>> (6 * i)) & 63]).join('');
 }
 
-function newSalt(kind: string, rounds: number, ctx: EvalContext): string {
+function newSalt(kind: string, rounds: number, ctx: RandomContext & WaitContext): string {
   const fail = (why: string): SqlError => new SqlError('22023', `gen_salt: ${why}`);
   switch (kind.toLowerCase()) {
     case 'md5': {

@@ -8,7 +8,7 @@ import type { CHash } from '@noble/hashes/utils.js';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Stepwise } from './bcrypt.ts';
 import { atOnce } from './bcrypt.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { RandomContext, WaitContext } from '../eval-context.ts';
 import type { CipherName } from './block-ciphers.ts';
 import { cryptoError } from './block-ciphers.ts';
 import type { PacketReader } from './pgp-packets.ts';
@@ -88,7 +88,10 @@ interface KeyRequest {
  * Derives a key from a password. An expensive derivation yields to the event loop, and its result is cached for the
  * statement. Messages that the statement encrypts with that key then share the same salt.
  */
-export function deriveKey(wanted: KeyRequest, ctx: EvalContext): { salt: Buffer; key: Buffer } {
+export function deriveKey(
+  wanted: KeyRequest,
+  ctx: RandomContext & WaitContext,
+): { salt: Buffer; key: Buffer } {
   const { password, recipe, keyBytes, salt } = wanted;
   const saltBytes = recipe.mode === 0 ? 0 : SALT_BYTES;
   const work = (): Stepwise<string> => hashed(wanted, salt ?? ctx.randomBytes(saltBytes));

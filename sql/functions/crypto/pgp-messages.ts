@@ -9,7 +9,7 @@ import type * as Fflate from 'fflate';
 import { lazy } from '../../../src/base/lazy.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { ClockContext, RandomContext, WaitContext } from '../eval-context.ts';
 import type { BlockCipher } from './block-ciphers.ts';
 import { blockCipher, cryptoError, cfb } from './block-ciphers.ts';
 import { cipherWithCode, countOf, deriveKey, readS2k, encodeS2k } from './pgp-keys.ts';
@@ -40,11 +40,13 @@ const UNIX_2000_SECONDS = 946_684_800;
 const UNPACKED_BYTES_MAX = 64 << 20;
 const PACKED_PIECE_BYTES = 4096;
 
+export type PgpContext = ClockContext & RandomContext & WaitContext;
+
 export function encryptMessage(
   plain: Plain,
   password: Uint8Array,
   options: PgpOptions,
-  ctx: EvalContext,
+  ctx: PgpContext,
 ): Buffer {
   const ofData = cipherWithCode(options['cipher-algo']);
   const hasOwnKey = options['sess-key'] !== 0;
@@ -67,7 +69,7 @@ export function encryptMessage(
 }
 
 /** Returns the smallest coded S2K count that stands for at least `count` bytes, or a random one if `count` is 0. */
-function codedCount(count: number, ctx: EvalContext): number {
+function codedCount(count: number, ctx: PgpContext): number {
   if (count === 0) return FIRST_CODED + ((ctx.randomBytes(1)[0] ?? 0) & 31);
   let coded = 0;
   while (countOf(coded) < count) coded++;
@@ -75,7 +77,7 @@ function codedCount(count: number, ctx: EvalContext): number {
 }
 
 /** Builds the literal data packet. Its header has the data format, an empty file name and the current time. */
-function literalOf({ data, isText }: Plain, options: PgpOptions, ctx: EvalContext): Buffer {
+function literalOf({ data, isText }: Plain, options: PgpOptions, ctx: PgpContext): Buffer {
   const head = Buffer.alloc(6);
   head.write(isText ? (options['unicode-mode'] === 0 ? 't' : 'u') : 'b', 'latin1');
   head.writeUInt32BE((Number(ctx.clockMicros() / 1_000_000n) + UNIX_2000_SECONDS) >>> 0, 2);
@@ -103,7 +105,7 @@ function sealed(
   cipher: BlockCipher,
   contents: Buffer,
   options: PgpOptions,
-  ctx: EvalContext,
+  ctx: PgpContext,
 ): Buffer {
   const random = ctx.randomBytes(cipher.blockBytes);
   const prefix = Buffer.concat([random, random.subarray(-2)]);
@@ -120,7 +122,7 @@ export function decryptMessage(
   message: Buffer,
   password: Uint8Array,
   options: PgpOptions,
-  ctx: EvalContext,
+  ctx: PgpContext,
 ): Plain {
   let cipher: BlockCipher | undefined;
   let plain: Plain | undefined;
@@ -137,7 +139,7 @@ export function decryptMessage(
   return isConverted ? { ...plain, data: replaced(plain.data, '\r\n', '\n') } : plain;
 }
 
-function sessionCipher(body: Buffer, password: Uint8Array, ctx: EvalContext): BlockCipher {
+function sessionCipher(body: Buffer, password: Uint8Array, ctx: PgpContext): BlockCipher {
   const reader = new PacketReader(body);
   if (reader.number(1) !== SESSION_VERSION) throw corrupt();
   const { name, keyBytes } = cipherWithCode(reader.number(1));

@@ -7,11 +7,11 @@ import { BOOL, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ } from '../../type
 import type { SqlType } from '../../types/sql-type.ts';
 import { addToTimestamp, addToTimestamptz, shiftTime } from '../../types/datetime/temporal.ts';
 import { shiftTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
+import type { FormatContext } from '../../types/format-context.ts';
 
-type Add = (start: bigint, by: Interval, ctx: EvalContext) => bigint;
+type Add = (start: bigint, by: Interval, ctx: FormatContext) => bigint;
 
 const TIMES: readonly (readonly [SqlType<bigint>, Add])[] = [
   [TIME, (start, by) => shiftTime(start, by.micros)],

@@ -73,11 +73,12 @@ import { zoneByAbbreviation, zoneByName } from '../../types/zones/zone-names.ts'
 import { readByTemplate } from '../formatting/datetime-from-char.ts';
 import { intervalToChar, timestampToChar } from '../formatting/datetime-to-char.ts';
 import type { CharTime } from '../formatting/datetime-to-char.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { ClockContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { optional } from '../signature.ts';
 import type { Implementation } from '../signature.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 const STABLE = { volatility: 'stable' } as const;
 
@@ -96,11 +97,11 @@ function zoneOfInterval(value: Interval): TimeZone {
   return fixedZone('', Number(value.micros / MICROS_PER_SECOND));
 }
 
-function localNow(ctx: EvalContext): bigint {
+function localNow(ctx: ReadContext): bigint {
   return timestampOfTimestamptz(ctx.transactionMicros, ctx.timeZone);
 }
 
-function zonedNow(ctx: EvalContext, precision = -1): bigint | null {
+function zonedNow(ctx: ReadContext, precision = -1): bigint | null {
   return timetzOfTimestamptz(ctx.transactionMicros, ctx.timeZone, precision);
 }
 
@@ -144,7 +145,7 @@ const CLOCKS: readonly FunctionEntry[] = [
   entry('timeofday', [], TEXT, (ctx) => timeOfDay(ctx), { volatility: 'volatile' }),
 ];
 
-function timeOfDay(ctx: EvalContext): string {
+function timeOfDay(ctx: ClockContext & ReadContext): string {
   const micros = ctx.clockMicros();
   return timestampToChar(charTime(micros, ctx), 'Dy Mon DD HH24:MI:SS.US YYYY TZ');
 }
@@ -155,7 +156,7 @@ function offsetAt(micros: bigint, zone: TimeZone): number {
     : zone.offsetAt(Number(floorDiv(micros, MICROS_PER_SECOND)));
 }
 
-type Extract<T> = (field: string, value: T, ctx: EvalContext) => Decimal | null;
+type Extract<T> = (field: string, value: T, ctx: ReadContext) => Decimal | null;
 
 /** Declares `extract` and `date_part` for a type. `partOf` replaces `extract` in `date_part`. */
 function fieldFunctions<T extends Value>(
@@ -261,7 +262,7 @@ function dateBin(stride: Interval, source: bigint, origin: bigint): bigint {
   return checkTimestamp(origin + floorDiv(source - origin, width) * width);
 }
 
-function today(ctx: EvalContext): bigint {
+function today(ctx: ReadContext): bigint {
   return timestampOfDate(dateOfTimestamp(localNow(ctx)));
 }
 
@@ -425,7 +426,7 @@ function timestampOfUnix(seconds: number): bigint {
   return checkTimestamp(Number.isFinite(micros) ? BigInt(micros) : END_TIMESTAMP, shown);
 }
 
-function charTime(micros: bigint, ctx: EvalContext): CharTime {
+function charTime(micros: bigint, ctx: ReadContext): CharTime {
   const seconds = Number(floorDiv(micros, MICROS_PER_SECOND));
   return {
     micros: timestampOfTimestamptz(micros, ctx.timeZone),
@@ -449,7 +450,7 @@ function dateByTemplate(text: string, template: string): number {
   return days;
 }
 
-function timestampByTemplate(text: string, template: string, ctx: EvalContext): bigint {
+function timestampByTemplate(text: string, template: string, ctx: ReadContext): bigint {
   const { micros, offset, precision } = readByTemplate(text, template);
   const utc =
     offset === undefined

@@ -23,7 +23,7 @@ import type { FunctionGroup } from './function-group.ts';
 import { unmixed } from '../../types/records/mixed-records.ts';
 import type { InfixOperator } from '../operators/operator-entry.ts';
 import { functionOfOperator, infix, prefix, typedInfix } from '../operators/operator-entry.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 type Texts = ArrayValue<string | null>;
 
@@ -129,7 +129,7 @@ const OF_ROW = typedEntry(
 );
 
 /** Implements `populate_record`, which replaces each field of a row whose name is a key of the hstore. */
-function populating(type: SqlType): (row: Datum, store: string | null, ctx: EvalContext) => Datum {
+function populating(type: SqlType): (row: Datum, store: string | null, ctx: ReadContext) => Datum {
   if (type.name !== 'record') throw new SqlError('42804', 'first argument must be a rowtype');
   return (row, store, ctx) => {
     if (store === null) return row;

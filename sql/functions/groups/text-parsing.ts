@@ -26,7 +26,7 @@ import {
   TEXT,
   recordOf,
 } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { CatalogContext, SettingsContext, WaitContext } from '../eval-context.ts';
 import type { FunctionEntry, SetEntry } from '../function-entry.ts';
 import { entry, setEntry } from '../function-entry.ts';
 import type { Configuration } from '../search/configurations.ts';
@@ -49,7 +49,7 @@ import { infix } from '../operators/operator-entry.ts';
 
 const STABLE = { volatility: 'stable' } as const;
 
-function current(ctx: EvalContext): Configuration {
+function current(ctx: CatalogContext & SettingsContext): Configuration {
   return configurationOf(currentConfiguration(ctx), ctx);
 }
 
@@ -213,7 +213,7 @@ const WORD_COUNTS = rowsOf(
   'volatile',
 );
 
-function rewriteByRules(datum: string, rules: string, ctx: EvalContext): string {
+function rewriteByRules(datum: string, rules: string, ctx: WaitContext): string {
   const query = queryOf(datum);
   return formatQuery(query && ctx.withQueries(() => rewrittenByRules(query, rules)));
 }

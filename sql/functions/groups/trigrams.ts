@@ -2,7 +2,7 @@
 import { listArray } from '../../types/arrays/array.ts';
 import { formatFloat4 } from '../../types/numeric/float-format.ts';
 import { BOOL, FLOAT4, TEXT } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { SettingsContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { SimilarityMeasure } from '../search/trigrams.ts';
 import {
@@ -50,11 +50,11 @@ function operatorsOf(name: SimilarityMeasure): InfixOperator[] {
   });
 }
 
-function limitOf(ctx: EvalContext): number {
+function limitOf(ctx: SettingsContext): number {
   return Math.fround(thresholdOf('similarity', ctx));
 }
 
-function setLimit(limit: number, ctx: EvalContext): number {
+function setLimit(limit: number, ctx: SettingsContext): number {
   ctx.changeSetting(thresholdSetting('similarity'), formatFloat4(limit, 1), false);
   return limitOf(ctx);
 }

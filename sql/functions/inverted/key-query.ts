@@ -8,7 +8,7 @@
 import { encodeKeyText } from '../../rowcodec/key-texts.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { SettingsContext } from '../eval-context.ts';
 
 export type KeyQuery =
   /** Matches every value: the index cannot narrow the search. */
@@ -18,7 +18,7 @@ export type KeyQuery =
   | { readonly kind: 'some'; readonly least: number; readonly operands: readonly KeyQuery[] };
 
 /** Builds a key query from the non-NULL operand that the indexed column is compared with. */
-export type QueryMaker = (other: Datum, ctx: EvalContext) => KeyQuery;
+export type QueryMaker = (other: Datum, ctx: SettingsContext) => KeyQuery;
 
 export interface KeyRules {
   /** Returns a function that extracts a value's index keys, possibly with duplicates. */

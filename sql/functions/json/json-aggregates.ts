@@ -12,8 +12,8 @@ import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
 import { isArrayType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
+import type { FormatContext } from '../../types/format-context.ts';
 
 type Pair = readonly [Datum, Datum];
 
@@ -23,7 +23,7 @@ type Pair = readonly [Datum, Datum];
  */
 function collecting<T, Result>(
   keep: (value: Datum, second: Datum) => T,
-  finish: (values: readonly T[], ctx: EvalContext) => Work<Result>,
+  finish: (values: readonly T[], ctx: FormatContext) => Work<Result>,
 ): AggregateSteps<T[], Datum, Result | null> {
   return {
     init: () => [],

@@ -13,7 +13,7 @@ import type { DeclaredType } from '../polymorphic-types.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
 import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
 import { optional, variadic } from '../signature.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { FormatContext } from '../../types/format-context.ts';
 
 const ANY = { isStrict: false, volatility: 'stable' } as const;
 const STABLE = { volatility: 'stable' } as const;
@@ -36,7 +36,7 @@ function prettyEntry(name: string, type: DeclaredType): FunctionEntry {
   );
 }
 
-type Build<T> = (values: readonly Datum[], ctx: EvalContext) => T;
+type Build<T> = (values: readonly Datum[], ctx: FormatContext) => T;
 type BuildFor<T> = (types: readonly SqlType[]) => Build<T>;
 
 /** Builds the overloads of a variadic function that accepts any number of arguments, including none. */

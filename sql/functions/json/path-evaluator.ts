@@ -33,7 +33,6 @@ import { regexFlags } from '../../types/json/json-path-parser.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { FLOAT8 } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { regexOf } from '../text/regex-functions.ts';
 import { copyOf } from './jsonb-change.ts';
 import { StepCounter, countNodes } from './step-counter.ts';
@@ -56,6 +55,7 @@ import {
 import type { PathValue } from './path-values.ts';
 import { spend } from '../../../src/base/work-budget.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 /** Three-valued result of a predicate. `undefined` means unknown. */
 type Truth = boolean | undefined;
@@ -76,7 +76,7 @@ export interface PathInput {
   readonly variables: JsonbNode | undefined;
   /** True if datetime conversions may depend on the session's time zone, as in the `_tz` functions. */
   readonly usesZone: boolean;
-  readonly ctx: EvalContext;
+  readonly ctx: ReadContext;
 }
 
 /** Cost of building the object for one `.keyvalue()` pair, in steps of the work budget. */

@@ -8,7 +8,6 @@ import type { ParsedJsonPath } from '../../types/json/json-path-parser.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { JsonbWriter, parseJsonb } from '../../types/json/jsonb-writer.ts';
 import { BOOL, JSONB, JSONPATH } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { entry, setEntry } from '../function-entry.ts';
 import type { FunctionEntry, SetEntry } from '../function-entry.ts';
 import { copyOf } from './jsonb-change.ts';
@@ -16,6 +15,7 @@ import { PathEvaluator } from './path-evaluator.ts';
 import { PathFailure, asNode } from './path-values.ts';
 import { PatternCache } from '../text/pattern-cache.ts';
 import { optional } from '../signature.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 const pathCache = new PatternCache<ParsedJsonPath>();
 
@@ -39,7 +39,7 @@ type PathArguments = [
   path: string,
   vars: Uint8Array | null | undefined,
   isSilent: boolean | undefined,
-  ctx: EvalContext,
+  ctx: ReadContext,
 ];
 
 function pathQueryOf(usesZone: boolean, ...args: PathArguments): PathQuery {
@@ -146,7 +146,7 @@ export const PATH_SETS: readonly SetEntry[] = FORMS.map(({ suffix, usesZone, vol
 /** Builds the operator `@?` or `@@`, which always suppresses path errors. */
 const silently =
   (ask: (question: PathQuery) => boolean | null) =>
-  (target: Uint8Array, path: string, ctx: EvalContext): boolean | null =>
+  (target: Uint8Array, path: string, ctx: ReadContext): boolean | null =>
     ask(pathQueryOf(false, target, path, null, true, ctx));
 
 export const PATH_EXISTS = silently(exists);

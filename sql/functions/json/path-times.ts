@@ -19,8 +19,8 @@ import { formatOffset } from '../../types/zones/time-zone.ts';
 import { packTimetz } from '../../types/datetime/time-tz.ts';
 import { readByTemplate } from '../formatting/datetime-from-char.ts';
 import { parseTemplate } from '../formatting/datetime-template.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { isoText } from './json-encode.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 interface Parts {
   /** Local time in microseconds since 2000-01-01. */
@@ -143,7 +143,7 @@ export function comparePathTimes(
   a: PathTime,
   b: PathTime,
   usesZone: boolean,
-  ctx: EvalContext,
+  ctx: ReadContext,
 ): number | undefined {
   const order: readonly SqlType[] = [DATE, TIMESTAMP, TIMESTAMPTZ];
   const kinds = [order, [TIME, TIMETZ]].find((types: readonly SqlType[]) => types.includes(a.type));

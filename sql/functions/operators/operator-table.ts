@@ -84,7 +84,6 @@ import {
 import { ARRAY_OPERATORS } from '../arrays/array-operators.ts';
 import { CITEXT_OPERATORS } from '../text/citext-functions.ts';
 import { ENUM_OPERATORS } from './enum-functions.ts';
-import type { EvalContext } from '../eval-context.ts';
 import type { Volatility } from '../function-types.ts';
 import { JSON_OPERATORS } from '../json/json-operators.ts';
 import { matchesLike } from '../text/like.ts';
@@ -96,6 +95,7 @@ import { MODULES } from '../../types/modules/all-modules.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import type { InfixOperator, PrefixOperator } from './operator-entry.ts';
 import { infix, prefix, typedInfix } from './operator-entry.ts';
+import type { FormatContext } from '../../types/format-context.ts';
 
 export const BINARY = new Map<string, InfixOperator[]>();
 export const UNARY = new Map<string, PrefixOperator[]>();
@@ -110,7 +110,7 @@ function register<T extends { readonly symbol: string }>(table: Map<string, T[]>
 const binary: typeof infix = (...declaration) => register(BINARY, infix(...declaration));
 const unary: typeof prefix = (...declaration) => register(UNARY, prefix(...declaration));
 
-type Compare<L, R> = (a: L, b: R, ctx: EvalContext) => number;
+type Compare<L, R> = (a: L, b: R, ctx: FormatContext) => number;
 
 /** Registers the six comparison operators, based on a three-way comparison. */
 function comparisons<L extends Value, R extends Value>(
@@ -386,7 +386,7 @@ function defineDates(): void {
 function withInterval<T extends Value>(
   type: SqlType<T>,
   result: SqlType<bigint>,
-  add: (value: T, by: Interval, ctx: EvalContext) => bigint,
+  add: (value: T, by: Interval, ctx: FormatContext) => bigint,
 ): void {
   const volatility = type === TIMESTAMPTZ ? 'stable' : 'immutable';
   binary('+', [type, INTERVAL, result], (a, b, ctx) => add(a, b, ctx), volatility);

@@ -5,7 +5,7 @@ import type { Datum } from '../../types/datum.ts';
 import { NamedOid } from '../../types/datum.ts';
 import { shippedOid } from '../../types/search/shipped.ts';
 import { REGCONFIG } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { CatalogContext, SettingsContext } from '../eval-context.ts';
 import type { Configuration, Dictionary } from './configurations.ts';
 import { CONFIGURATIONS, DICTIONARIES } from './configurations.ts';
 
@@ -27,7 +27,7 @@ function missing(what: string, oid: number): never {
   throw new SqlError('42704', `text search ${what} with OID ${oid} does not exist`);
 }
 
-export function configurationOf(datum: Datum | undefined, ctx: EvalContext): Configuration {
+export function configurationOf(datum: Datum | undefined, ctx: CatalogContext): Configuration {
   if (datum instanceof DefinedConfiguration) return datum.mappings;
   const oid = oidIn(datum);
   return (
@@ -37,7 +37,7 @@ export function configurationOf(datum: Datum | undefined, ctx: EvalContext): Con
   );
 }
 
-export function dictionaryOf(datum: Datum | undefined, ctx: EvalContext): Dictionary {
+export function dictionaryOf(datum: Datum | undefined, ctx: CatalogContext): Dictionary {
   const oid = oidIn(datum);
   return (
     DICTIONARIES.get(oid) ?? ctx.objectNames.search.dictionary(oid) ?? missing('dictionary', oid)
@@ -45,6 +45,6 @@ export function dictionaryOf(datum: Datum | undefined, ctx: EvalContext): Dictio
 }
 
 /** Returns the OID of the session's `default_text_search_config`, which is always a built-in configuration. */
-export function currentConfiguration(ctx: EvalContext): number {
+export function currentConfiguration(ctx: CatalogContext & SettingsContext): number {
   return must(shippedOid(REGCONFIG.oid, ctx.setting('default_text_search_config') ?? ''));
 }

@@ -9,7 +9,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { lowerCase } from '../../types/text/characters.ts';
 import { wordChecksum } from '../../types/search/tsquery-order.ts';
 import { SearchSteps } from './search-steps.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { SettingsContext } from '../eval-context.ts';
 
 const WORDS = /[\p{Alphabetic}\p{Nd}]+/gu;
 
@@ -129,6 +129,6 @@ export function thresholdSetting(name: SimilarityMeasure): string {
   return `pg_trgm.${name}_threshold`;
 }
 
-export function thresholdOf(name: SimilarityMeasure, ctx: EvalContext): number {
+export function thresholdOf(name: SimilarityMeasure, ctx: SettingsContext): number {
   return Number(ctx.setting(thresholdSetting(name)));
 }

@@ -9,7 +9,7 @@ import { TSVECTOR } from '../../types/modules/text-search.ts';
 import { shippedOid } from '../../types/search/shipped.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
 import { REGCONFIG } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { CatalogContext } from '../eval-context.ts';
 import { vectorOfTexts } from './documents.ts';
 import { configurationOf } from './lookup.ts';
 
@@ -26,7 +26,7 @@ export function vectorUpdater(
   columns: readonly RecordField[],
   args: readonly string[],
   isByColumn: boolean,
-): (row: Row, ctx: EvalContext) => Datum[] {
+): (row: Row, ctx: CatalogContext) => Datum[] {
   const [target = '', configuration = '', ...sources] = args;
   if (sources.length === 0) {
     const message =
@@ -67,7 +67,7 @@ export function vectorUpdater(
   };
 }
 
-type OidOf = (row: Row, ctx: EvalContext) => Datum;
+type OidOf = (row: Row, ctx: CatalogContext) => Datum;
 
 function fromColumn(name: string, place: number): OidOf {
   return (row) => {

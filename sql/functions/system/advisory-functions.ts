@@ -5,7 +5,8 @@
  */
 import type { Value } from '../../types/datum.ts';
 import { BOOL, INT4, INT8, VOID } from '../../types/sql-type.ts';
-import type { AdvisoryLock, EvalContext } from '../eval-context.ts';
+import type { AdvisoryLock } from '../session-hooks.ts';
+import type { EvalContext } from '../eval-context.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
 import type { SqlType } from '../../types/sql-type.ts';

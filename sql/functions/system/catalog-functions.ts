@@ -30,7 +30,7 @@ import {
 } from '../../types/sql-type.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { ObjectIdentity, PrivilegeHooks } from '../eval-context.ts';
+import type { ObjectIdentity, PrivilegeHooks } from '../catalog-lookups.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { must } from '../../../src/base/assert.ts';

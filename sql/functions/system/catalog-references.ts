@@ -4,11 +4,11 @@ import { columnOfText } from '../../types/column-text.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { REGCLASS, recordOf } from '../../types/sql-type.ts';
 import REFERENCES from './data/catalog-references.json' with { type: 'json' };
-import type { EvalContext } from '../eval-context.ts';
+import type { CatalogContext } from '../eval-context.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { setEntry } from '../function-entry.ts';
 
-function* references({ objectNames }: EvalContext): Iterable<ArrayValue> {
+function* references({ objectNames }: CatalogContext): Iterable<ArrayValue> {
   const columnsOf = (text: string): Datum[] => {
     const [table = '', columns = ''] = text.split(/[.[?]/);
     return [

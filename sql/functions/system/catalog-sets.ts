@@ -15,7 +15,7 @@ import {
 } from '../../types/sql-type.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { CatalogContext } from '../eval-context.ts';
 import { CATALOG_REFERENCES } from './catalog-references.ts';
 import { aclItemsOf } from '../../types/modules/acl-item.ts';
 import { PARTITION_SETS } from './partition-functions.ts';
@@ -57,7 +57,7 @@ function* numbered(array: ArrayValue): Iterable<ArrayValue> {
   }
 }
 
-function* exploded(list: ArrayValue, { objectNames }: EvalContext): Iterable<ArrayValue> {
+function* exploded(list: ArrayValue, { objectNames }: CatalogContext): Iterable<ArrayValue> {
   for (const item of aclItemsOf(list)) {
     for (const row of objectNames.privileges.explode(item)) yield listArray([...row]);
   }

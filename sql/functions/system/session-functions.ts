@@ -38,7 +38,7 @@ import {
   typeOfOid,
 } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { ClockContext, EvalContext, RandomContext, SettingsContext } from '../eval-context.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { socketAddress } from './socket-address.ts';
@@ -76,14 +76,14 @@ function collationName(type: SqlType): string | null {
   throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
 }
 
-function randomUuid(ctx: EvalContext): string {
+function randomUuid(ctx: RandomContext): string {
   const bytes = Buffer.from(ctx.randomBytes(16));
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
   return formatUuid(bytes);
 }
 
-function currentSetting(ctx: EvalContext, name: string, isMissingOk: boolean): string | null {
+function currentSetting(ctx: SettingsContext, name: string, isMissingOk: boolean): string | null {
   const value = ctx.setting(name.toLowerCase());
   if (value !== undefined) return value;
   if (isMissingOk) return null;
@@ -287,7 +287,7 @@ const SESSION: readonly FunctionEntry[] = [
 function sleepEntry<T extends Value>(
   name: string,
   type: SqlType<T>,
-  secondsOf: (value: T, ctx: EvalContext) => number,
+  secondsOf: (value: T, ctx: ClockContext) => number,
 ): FunctionEntry {
   const sleep = (value: T, ctx: EvalContext): string => {
     ctx.sleep(secondsOf(value, ctx));

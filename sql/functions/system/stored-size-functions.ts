@@ -10,10 +10,11 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Value } from '../../types/datum.ts';
 import { INT8, NAME, OID, REGCLASS, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { EvalContext, StoredSpans } from '../eval-context.ts';
+import type { CatalogContext, ServerContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { FIRST_DATABASE_NAMES } from './databases.ts';
+import type { StoredSpans } from '../catalog-lookups.ts';
 
 const OPTIONS = { volatility: 'stable', asksForNames: true } as const;
 const FORKS = ['main', 'fsm', 'vm', 'init'];
@@ -30,7 +31,7 @@ function relationSizeFunction(
   name: string,
   spansIn: (spans: StoredSpans) => readonly Span[],
 ): FunctionEntry {
-  const size = (relation: number, ctx: EvalContext): bigint | null => {
+  const size = (relation: number, ctx: CatalogContext & ServerContext): bigint | null => {
     const spans = ctx.objectNames.spansOf(relation);
     return spans === null ? null : BigInt(ctx.bytesIn(spansIn(spans)));
   };
@@ -38,7 +39,11 @@ function relationSizeFunction(
 }
 
 function forkSizeFunction(): FunctionEntry {
-  const size = (relation: number, fork: string, ctx: EvalContext): bigint | null => {
+  const size = (
+    relation: number,
+    fork: string,
+    ctx: CatalogContext & ServerContext,
+  ): bigint | null => {
     if (!FORKS.includes(fork)) {
       throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'invalid fork name', {
         hint: 'Valid fork names are "main", "fsm", "vm", and "init".',
@@ -56,7 +61,7 @@ function totalSizeFunction<T extends Value>(
   type: SqlType<T>,
   spansOf: (given: T) => readonly Span[] | undefined,
 ): FunctionEntry {
-  const size = (given: T, ctx: EvalContext): bigint | null => {
+  const size = (given: T, ctx: CatalogContext & ServerContext): bigint | null => {
     const spans = spansOf(given);
     return spans === undefined ? null : BigInt(ctx.bytesIn(spans));
   };
@@ -64,7 +69,7 @@ function totalSizeFunction<T extends Value>(
 }
 
 function databaseSizeFunction(type: SqlType<number | string>): FunctionEntry {
-  const size = (given: number | string, ctx: EvalContext): bigint | null => {
+  const size = (given: number | string, ctx: CatalogContext & ServerContext): bigint | null => {
     const rows = ctx.serverRows('pg_stat_get_database_sizes').map(({ elements }) => elements);
     const [, name, bytes] = rows.find((row) => row[type === OID ? 0 : 1] === given) ?? [];
     if (typeof bytes === 'bigint') return bytes;

@@ -1,17 +1,18 @@
 /** The built-in trigger functions. */
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
+import type { TriggerEvent, TriggerTiming } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { vectorUpdater } from '../search/update-trigger.ts';
+import type { CatalogContext } from '../eval-context.ts';
+import type { RecordField } from '../../types/sql-type.ts';
 
 export interface TriggerCall {
-  readonly trigger: TriggerDescriptor;
-  readonly table: TableDescriptor;
+  readonly trigger: { readonly timing: TriggerTiming; readonly args: readonly string[] };
+  readonly table: {
+    readonly columns: readonly (RecordField & { readonly generatedSql?: string | undefined })[];
+  };
   readonly event: TriggerEvent;
   readonly old?: Row | undefined;
   readonly new?: Row | undefined;
@@ -21,7 +22,7 @@ export interface TriggerFunction {
   /** The OID that the function has in PostgreSQL. */
   readonly oid: number;
   /** Returns the row to write, or undefined to skip the operation for this row. */
-  run(call: TriggerCall, ctx: EvalContext): Row | undefined;
+  run(call: TriggerCall, ctx: CatalogContext): Row | undefined;
 }
 
 function suppressRedundant(call: TriggerCall): Row | undefined {

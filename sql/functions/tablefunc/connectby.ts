@@ -8,9 +8,10 @@ import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { INT4, TEXT } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
-import type { EvalContext, QueryingWork } from '../eval-context.ts';
+import type { QueryingWork, WaitContext } from '../eval-context.ts';
 import { quoteLiteral } from '../text/text-functions.ts';
 import { isSameType, rowOfTexts, wrongColumns } from './text-rows.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 type Fields = readonly RecordField[];
 
@@ -34,7 +35,11 @@ interface Node {
   readonly level: number;
 }
 
-export function connectBy(fields: Fields, tree: Tree, ctx: EvalContext): Iterable<Datum> {
+export function connectBy(
+  fields: Fields,
+  tree: Tree,
+  ctx: ReadContext & WaitContext,
+): Iterable<Datum> {
   checkColumns(fields, tree);
   return rowsOf(
     fields,
@@ -78,7 +83,7 @@ function* rowsOf(
   fields: Fields,
   { delimiter }: Tree,
   nodes: readonly Node[],
-  ctx: EvalContext,
+  ctx: ReadContext & WaitContext,
 ): Iterable<ArrayValue> {
   for (const [i, node] of nodes.entries()) {
     const branch = delimiter === undefined ? [] : [branchOf(node).join(delimiter)];

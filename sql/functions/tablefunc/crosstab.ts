@@ -7,8 +7,9 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
-import type { EvalContext, QueryResult, QueryingWork, TextRow } from '../eval-context.ts';
+import type { QueryResult, QueryingWork, TextRow, WaitContext } from '../eval-context.ts';
 import { isSameType, rowOfTexts, wrongColumns } from './text-rows.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 type Fields = readonly RecordField[];
 
@@ -19,7 +20,7 @@ type Fields = readonly RecordField[];
 export function crosstabByPosition(
   fields: Fields,
   source: string,
-  ctx: EvalContext,
+  ctx: ReadContext & WaitContext,
 ): Iterable<ArrayValue> {
   const result = resultOf(source, ctx);
   if (result.rows.length === 0) return [];
@@ -44,7 +45,7 @@ export function crosstabByPosition(
 export function crosstabByCategory(
   fields: Fields,
   [source, categories]: readonly [string, string],
-  ctx: EvalContext,
+  ctx: ReadContext & WaitContext,
 ): Iterable<ArrayValue> {
   const places = placesOf(resultOf(categories, ctx));
   const result = resultOf(source, ctx);
@@ -70,7 +71,7 @@ export function crosstabByCategory(
   });
 }
 
-function resultOf(query: string, ctx: EvalContext): QueryResult {
+function resultOf(query: string, ctx: ReadContext & WaitContext): QueryResult {
   return ctx.withQueries(() => only(query));
 }
 
@@ -99,7 +100,7 @@ function placesOf({ rows }: QueryResult): ReadonlyMap<string | null, number> {
 function* joined(
   fields: Fields,
   result: QueryResult,
-  ctx: EvalContext,
+  ctx: ReadContext & WaitContext,
   join: (rows: readonly TextRow[]) => TextRow,
 ): Iterable<ArrayValue> {
   let run: TextRow[] = [];

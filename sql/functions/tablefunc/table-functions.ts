@@ -4,7 +4,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { FLOAT8, INT4, RECORD, TEXT, fieldsOf, recordOf } from '../../types/sql-type.ts';
-import type { EvalContext } from '../eval-context.ts';
+import type { RandomContext } from '../eval-context.ts';
 import { connectBy } from './connectby.ts';
 import { crosstabByCategory, crosstabByPosition } from './crosstab.ts';
 import type { Implementation, ParameterList } from '../signature.ts';
@@ -63,7 +63,7 @@ function* normalNumbers(
   count: number,
   mean: number,
   deviation: number,
-  ctx: EvalContext,
+  ctx: RandomContext,
 ): Iterable<number> {
   if (count < 0) {
     throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'number of rows cannot be negative');

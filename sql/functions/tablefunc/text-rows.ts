@@ -6,13 +6,14 @@ import type { ArrayValue } from '../../types/datum.ts';
 import type { RecordField } from '../../types/sql-type.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
-import type { EvalContext, TextRow } from '../eval-context.ts';
+import type { TextRow } from '../eval-context.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 /** Parses texts into a row. Missing texts become NULL, and surplus texts are ignored. */
 export function rowOfTexts(
   fields: readonly RecordField[],
   texts: TextRow,
-  ctx: EvalContext,
+  ctx: ReadContext,
 ): ArrayValue {
   return listArray(
     fields.map(({ type }, i) => {

@@ -18,7 +18,6 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { decodeHex, decodeBytea } from '../../types/modules/bytea.ts';
 import { decodeText, encodeText } from '../../types/text-format.ts';
 import { checkInt4 } from '../math/arithmetic.ts';
-import type { EvalContext } from '../eval-context.ts';
 import { hashText } from './text-hash.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
@@ -28,6 +27,7 @@ import { REGEX_FUNCTIONS } from './regex-functions.ts';
 import { doubled, escaped } from '../../types/text/escaping.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { optional, variadic } from '../signature.ts';
+import type { ReadContext } from '../../types/format-context.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -229,7 +229,7 @@ function formatText(
   template: string | null,
   values: readonly Datum[],
   types: readonly SqlType[],
-  ctx: EvalContext,
+  ctx: ReadContext,
 ): string | null {
   if (template === null) return null;
   let next = 1;
@@ -286,7 +286,7 @@ function formatText(
   );
 }
 
-function formatArgument(datum: Datum, type: SqlType, kind: string, ctx: EvalContext): string {
+function formatArgument(datum: Datum, type: SqlType, kind: string, ctx: ReadContext): string {
   if (datum === null) {
     if (kind === 'L') return 'NULL';
     if (kind === 'I') {
@@ -457,8 +457,8 @@ function escapeOf(value: string): string {
 export function textCastOf(
   type: SqlType,
   context: 'assignment' | 'explicit',
-): (value: Value, ctx: EvalContext) => string {
-  return mustFindCast(type, TEXT, context).apply as (value: Value, ctx: EvalContext) => string;
+): (value: Value, ctx: ReadContext) => string {
+  return mustFindCast(type, TEXT, context).apply as (value: Value, ctx: ReadContext) => string;
 }
 
 const VARIADIC: readonly FunctionEntry[] = [

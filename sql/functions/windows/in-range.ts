@@ -26,7 +26,6 @@ import {
 } from '../../types/datetime/temporal.ts';
 import { packTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
 import type { FormatContext } from '../../types/format-context.ts';
-import type { EvalContext } from '../eval-context.ts';
 
 /**
  * A frame bound relative to the current row's value `base`: `base - offset` if `isBefore`, otherwise `base + offset`.
@@ -40,13 +39,13 @@ export interface RangeEnd<T = Datum, Offset = Datum> {
 export interface RangeSupport {
   readonly offsetType: SqlType;
   /** Returns a negative number if the value sorts before the frame bound. Throws 22013 for a negative offset. */
-  readonly compare: (value: Datum, end: RangeEnd, ctx: EvalContext) => number;
+  readonly compare: (value: Datum, end: RangeEnd, ctx: FormatContext) => number;
 }
 
 /** Declares support for columns whose datums are `T`. */
 function support<T extends Value, Offset extends Value>(
   offsetType: SqlType<Offset>,
-  compare: (value: T, end: RangeEnd<T, Offset>, ctx: EvalContext) => number,
+  compare: (value: T, end: RangeEnd<T, Offset>, ctx: FormatContext) => number,
 ): RangeSupport {
   return { offsetType, compare: compare as RangeSupport['compare'] };
 }

@@ -8,12 +8,11 @@ import { internalError } from '../../errors/sql-error.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import type {
   AdvisoryHooks,
-  CatalogLookups,
-  EvalContext,
   NotificationHooks,
   SequenceHooks,
-  Offloader,
-} from '../../functions/eval-context.ts';
+} from '../functions/session-hooks.ts';
+import type { CatalogLookups } from '../functions/catalog-lookups.ts';
+import type { EvalContext, Offloader } from '../../functions/eval-context.ts';
 import type { TimeZone } from '../../types/zones/time-zone.ts';
 
 export function noSession(): never {

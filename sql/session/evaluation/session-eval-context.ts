@@ -9,13 +9,16 @@ import { CatalogObjectNames } from '../../pg-catalog/lookups/object-names.ts';
 import { EvaluationWait, evaluationRecord, once } from '../../exec/evaluation-wait.ts';
 import type {
   AdvisoryHooks,
-  BackendSignal,
   CtidHooks,
-  EvalContext,
-  NamedTable,
   NotificationHooks,
   SequenceHooks,
+} from '../functions/session-hooks.ts';
+import type {
+  BackendSignal,
+  EvalContext,
+  NamedTable,
   Offloader,
+  QueryingWork,
 } from '../../functions/eval-context.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
 import type {
@@ -45,7 +48,6 @@ import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../catalog/routines/routines.ts';
-import type { QueryingWork } from '../../functions/eval-context.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';

@@ -16,7 +16,7 @@ import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptor
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import type { SetAside } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { SequenceHooks } from '../../functions/eval-context.ts';
+import type { SequenceHooks } from '../../functions/session-hooks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SequenceAllocator } from './sequence-allocator.ts';

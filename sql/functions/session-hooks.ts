@@ -1,0 +1,50 @@
+/** The services of a session that built-in functions use: sequences, advisory locks, `ctid` values and notifications. */
+import type { Key } from '../../src/base/span.ts';
+
+/** Sequence operations, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
+export interface SequenceHooks {
+  nextval(name: string): bigint;
+  currval(name: string): bigint;
+  lastval(): bigint;
+  setval(name: string, value: bigint, isCalled: boolean): bigint;
+  /** Throws 42501 if the name has a schema on which the user lacks USAGE. The other methods do not check that. */
+  requireSchemaUsage(name: string): void;
+  /**
+   * Returns the single row of a sequence that is read as a relation. The user needs one of the privileges in `letters`.
+   */
+  row(name: string, letters?: string): { readonly last: bigint; readonly isCalled: boolean };
+  /** Returns the qualified name of the sequence that a column owns, or null if it owns none. */
+  serialSequence(table: string, column: string): string | null;
+}
+
+export interface AdvisoryLock {
+  readonly isTry: boolean;
+  /** Whether the lock is released at the end of the transaction, instead of being held by the session. */
+  readonly isOfTransaction: boolean;
+  readonly isShared: boolean;
+}
+
+/** Advisory locks. Each is identified by a nine-byte name, built in advisory-functions.ts. */
+export interface AdvisoryHooks {
+  /** Acquires the lock. Returns false only if `isTry` is set and another session holds a conflicting lock. */
+  lock(name: string, lock: AdvisoryLock): boolean;
+  /** Releases the lock. Returns false, with a warning, if the session does not hold it. */
+  unlock(name: string, isShared: boolean): boolean;
+  unlockAll(): void;
+}
+
+/** The session's mapping between row keys and `ctid` values. A value that the session does not know throws 55000. */
+export interface CtidHooks {
+  ctidOf(key: Key): Uint8Array;
+  keyOf(ctid: Uint8Array): Key;
+  /** Checks that the value has a meaningful order relative to the results of `ctidOf`. */
+  requireOrdered(ctid: Uint8Array): void;
+}
+
+export interface NotificationHooks {
+  /** Queues a notification, which is sent when the transaction commits. */
+  notify(channel: string, payload: string): void;
+  readonly channels: Iterable<string>;
+  /** Returns the fraction of the notification queue that is in use, from 0 to 1. */
+  usage(): number;
+}
