@@ -4,7 +4,7 @@
  */
 import type { Datum } from '../types/datum.ts';
 import type { RolePrivileges } from './roles/role-privileges.ts';
-import type { RoutineCall, RoutineDescriptor } from './routines.ts';
+import type { RoutineCall, RoutineDescriptor } from './routines/routines.ts';
 
 export interface RoutineContext {
   /** Calls a user-defined function. A set-returning function returns its rows as an array. */

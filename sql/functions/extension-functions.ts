@@ -2,16 +2,17 @@
  * Functions of built-in extensions: uuid-ossp, pgcrypto, tablefunc, and `pg_stat_statements_reset`. They are available
  * even without CREATE EXTENSION.
  */
+import { hmac } from '@noble/hashes/hmac.js';
+import { md5, sha1 } from '@noble/hashes/legacy.js';
+import { sha224, sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
+import type { CHash } from '@noble/hashes/utils.js';
 import { SqlError } from '../errors/sql-error.ts';
 import { formatUuid } from '../types/text/characters.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
 import type { ClockContext, RandomContext } from './eval-context.ts';
 import { entry } from './function-entry.ts';
 import type { FunctionEntry, SetEntry } from './function-entry.ts';
-import { md5Hex } from './crypto/md5.ts';
 import { PASSWORD_FUNCTIONS } from './crypto/password-functions.ts';
-import { sha1 } from './crypto/sha1.ts';
-import { sha2 } from './crypto/sha2.ts';
 import { ARMOR_HEADERS, ENCRYPTION_FUNCTIONS } from './crypto/encryption-functions.ts';
 import { TRIGRAM_GROUP } from './groups/trigrams.ts';
 import { isHstoreFunction } from './groups/hstore.ts';
@@ -49,10 +50,6 @@ function named(hash: (message: Uint8Array) => Uint8Array, version: number) {
   };
 }
 
-function md5(message: Uint8Array): Uint8Array {
-  return Buffer.from(md5Hex(message), 'hex');
-}
-
 const SPACES = { dns: '0', url: '1', oid: '2', x500: '4' } as const;
 
 const UUIDS: readonly FunctionEntry[] = [
@@ -67,22 +64,12 @@ const UUIDS: readonly FunctionEntry[] = [
   ),
 ];
 
-interface Digest {
-  readonly hash: (message: Uint8Array) => Uint8Array;
-  readonly blockBytes: number;
-}
+const DIGESTS = new Map<string, CHash>(
+  Object.entries({ md5, sha1, sha224, sha256, sha384, sha512 }),
+);
 
-const DIGESTS: Readonly<Record<string, Digest>> = {
-  md5: { hash: md5, blockBytes: 64 },
-  sha1: { hash: sha1, blockBytes: 64 },
-  sha224: { hash: (message) => sha2(224, message), blockBytes: 64 },
-  sha256: { hash: (message) => sha2(256, message), blockBytes: 64 },
-  sha384: { hash: (message) => sha2(384, message), blockBytes: 128 },
-  sha512: { hash: (message) => sha2(512, message), blockBytes: 128 },
-};
-
-function digestOf(name: string): Digest {
-  const found = DIGESTS[name.toLowerCase()];
+function digestOf(name: string): CHash {
+  const found = DIGESTS.get(name.toLowerCase());
   if (found !== undefined) return found;
   throw new SqlError('22023', `Cannot use "${name}": No such hash algorithm`);
 }
@@ -91,19 +78,13 @@ function bytesOf(value: string | Uint8Array): Uint8Array {
   return typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
 }
 
-/** Computes an HMAC as specified in RFC 2104. */
-function hmac({ hash, blockBytes }: Digest, key: Uint8Array, message: Uint8Array): Uint8Array {
-  const block = Buffer.alloc(blockBytes);
-  block.set(key.length > blockBytes ? hash(key) : key);
-  const inner = hash(Buffer.concat([block.map((byte) => byte ^ 0x36), message]));
-  return hash(Buffer.concat([block.map((byte) => byte ^ 0x5c), inner]));
-}
-
 const CRYPTO: readonly FunctionEntry[] = [
   ...[TEXT, BYTEA].flatMap((type) => [
-    entry('digest', [type, TEXT], BYTEA, (message, name) => digestOf(name).hash(bytesOf(message))),
+    entry('digest', [type, TEXT], BYTEA, (message, name) =>
+      Buffer.from(digestOf(name)(bytesOf(message))),
+    ),
     entry('hmac', [type, type, TEXT], BYTEA, (message, key, name) =>
-      hmac(digestOf(name), bytesOf(key), bytesOf(message)),
+      Buffer.from(hmac(digestOf(name), bytesOf(key), bytesOf(message))),
     ),
   ]),
   entry(

@@ -1,12 +1,12 @@
 /**
  * Functions on `bytea` (section 9.5 of the PostgreSQL manual). Bit 0 is the least significant bit of the first byte.
  */
+import { sha224, sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
 import { SqlError } from '../../errors/sql-error.ts';
 import { BYTEA, INT4, INT8 } from '../../types/sql-type.ts';
 import { checkInt4 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { sha2 } from '../crypto/sha2.ts';
 import { optional } from '../signature.ts';
 
 function bufferOf(value: Uint8Array): Buffer {
@@ -73,7 +73,7 @@ export const BINARY_FUNCTIONS: readonly FunctionEntry[] = [
   entry('overlay', [BYTEA, BYTEA, INT4, optional(INT4)], BYTEA, (value, part, start, length) =>
     overlay(bufferOf(value), bufferOf(part), start, length),
   ),
-  ...([224, 256, 384, 512] as const).map((bits) =>
-    entry(`sha${bits}`, [BYTEA], BYTEA, (value) => sha2(bits, value)),
+  ...Object.entries({ sha224, sha256, sha384, sha512 }).map(([name, hash]) =>
+    entry(name, [BYTEA], BYTEA, (value) => Buffer.from(hash(value))),
   ),
 ];

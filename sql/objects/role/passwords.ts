@@ -6,9 +6,9 @@
 import { saslprep } from '../../../src/base/saslprep.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { HmacSha256 } from '../../functions/crypto/hmac-sha256.ts';
-import { Sha256 } from '../../functions/crypto/sha256.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { hmac } from '@noble/hashes/hmac.js';
+import { sha256 } from '@noble/hashes/sha2.js';
 
 const ITERATIONS = 4096;
 const ITERATIONS_AT_ONCE = 256;
@@ -35,18 +35,21 @@ export function* verifierOf(
   salt: Uint8Array,
   pause: () => Promise<void>,
 ): Steps<string> {
-  const mac = new HmacSha256(Buffer.from(saslprep(password), 'utf8'));
-  // PBKDF2 with a single output block.
-  let last = mac.of(Buffer.concat([salt, Buffer.from([0, 0, 0, 1])]));
+  const mac = hmac.create(sha256, Buffer.from(saslprep(password), 'utf8'));
+  // PBKDF2 with a single output block. The library's version cannot yield through `pause`.
+  let last = mac
+    .clone()
+    .update(Buffer.concat([salt, Buffer.from([0, 0, 0, 1])]))
+    .digest();
   const salted = Buffer.from(last);
   for (let i = 1; i < ITERATIONS; i++) {
     if (i % ITERATIONS_AT_ONCE === 0) yield* wait(pause());
-    last = mac.of(last);
+    last = mac.clone().update(last).digest();
     for (const [at, byte] of last.entries()) salted[at] = (salted[at] ?? 0) ^ byte;
   }
-  const keys = new HmacSha256(salted);
-  const stored = new Sha256().add(keys.of(Buffer.from('Client Key'))).digest();
-  const server = keys.of(Buffer.from('Server Key'));
+
+  const stored = sha256(hmac(sha256, salted, Buffer.from('Client Key')));
+  const server = hmac(sha256, salted, Buffer.from('Server Key'));
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
   return `SCRAM-SHA-256$${ITERATIONS}:${base64(salt)}$${base64(stored)}:${base64(server)}`;
 }

@@ -6,7 +6,7 @@ import { columnsByName } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { ObjectAddress, ObjectIdentity } from '../functions/catalog-lookups.ts';
+import type { ObjectAddress, ObjectIdentity } from '../../functions/catalog-lookups.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ObjectNames } from '../../types/format-context.ts';

@@ -9,7 +9,7 @@ import { functionWithOid } from '../../catalog/system/function-rows.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { writtenType } from '../../catalog/types/type-names.ts';
-import type { ObjectAddress, ObjectIdentity } from '../functions/catalog-lookups.ts';
+import type { ObjectAddress, ObjectIdentity } from '../../functions/catalog-lookups.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';

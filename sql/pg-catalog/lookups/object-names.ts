@@ -15,7 +15,7 @@ import type {
   ObjectAddress,
   ObjectIdentity,
   StoredSpans,
-} from '../functions/catalog-lookups.ts';
+} from '../../functions/catalog-lookups.ts';
 import {
   REGCLASS,
   REGCOLLATION,

@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { PrivilegeHooks } from '../functions/catalog-lookups.ts';
+import type { PrivilegeHooks } from '../../functions/catalog-lookups.ts';
 import { REGCLASS, REGNAMESPACE, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
 import { databaseWithOid, requireDatabase } from '../../catalog/roles/databases.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';

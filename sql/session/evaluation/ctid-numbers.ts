@@ -11,7 +11,7 @@ import type { Key } from '../../../src/base/span.ts';
 import type { SessionEnv } from '../session-env.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CtidHooks } from '../functions/session-hooks.ts';
+import type { CtidHooks } from '../../functions/session-hooks.ts';
 import { formatTid, tidOf, tidParts } from '../../types/modules/positions.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 

@@ -10,8 +10,8 @@ import type {
   AdvisoryHooks,
   NotificationHooks,
   SequenceHooks,
-} from '../functions/session-hooks.ts';
-import type { CatalogLookups } from '../functions/catalog-lookups.ts';
+} from '../../functions/session-hooks.ts';
+import type { CatalogLookups } from '../../functions/catalog-lookups.ts';
 import type { EvalContext, Offloader } from '../../functions/eval-context.ts';
 import type { TimeZone } from '../../types/zones/time-zone.ts';
 

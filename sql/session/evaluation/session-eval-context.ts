@@ -12,7 +12,7 @@ import type {
   CtidHooks,
   NotificationHooks,
   SequenceHooks,
-} from '../functions/session-hooks.ts';
+} from '../../functions/session-hooks.ts';
 import type {
   BackendSignal,
   EvalContext,

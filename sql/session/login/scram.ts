@@ -12,10 +12,10 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
-import { HmacSha256 } from '../../functions/crypto/hmac-sha256.ts';
-import { Sha256 } from '../../functions/crypto/sha256.ts';
 import { passwordForms } from '../../../src/base/saslprep.ts';
 import type { PasswordExchange, StretchPassword } from '../session-api.ts';
+import { hmac } from '@noble/hashes/hmac.js';
+import { sha256 } from '@noble/hashes/sha2.js';
 
 const NONCE_BYTES = 18;
 const KEY_BYTES = 32;
@@ -123,10 +123,10 @@ export class ScramExchange implements PasswordExchange {
     const { secret } = this.#options;
     const { storedKey, serverKey } = secret ?? mockSecret(this.#options);
     const all = Buffer.from(`${this.#signed},${withoutProof}`, 'latin1');
-    const signature = new HmacSha256(storedKey).of(all);
+    const signature = hmac(sha256, storedKey, all);
     const clientKey = proof.map((byte, i) => byte ^ (signature[i] ?? 0));
-    const isProven = constantTimeEqual(new Sha256().add(clientKey).digest(), storedKey);
-    const own = new HmacSha256(serverKey).of(all);
+    const isProven = constantTimeEqual(sha256(clientKey), storedKey);
+    const own = hmac(sha256, serverKey, all);
     return isProven && secret !== undefined ? `v=${base64(own)}` : undefined;
   }
 
@@ -175,16 +175,15 @@ export async function isPassword(
   if (iterations < 1 || iterations > ITERATIONS_MAX) return false;
   for (const text of passwordForms(password)) {
     const salted = await stretch(text, Buffer.from(salt, 'base64'), iterations);
-    const clientKey = new HmacSha256(salted).of(Buffer.from('Client Key'));
-    if (constantTimeEqual(new Sha256().add(clientKey).digest(), storedKey))
-      return secret !== undefined;
+    const clientKey = hmac(sha256, salted, Buffer.from('Client Key'));
+    if (constantTimeEqual(sha256(clientKey), storedKey)) return secret !== undefined;
   }
   return false;
 }
 
 /** Returns a mock secret. Its keys are random on every call, so it matches no password. */
 function mockSecret({ saltKey, user, randomBytes }: SecretOptions): ScramSecret {
-  const salt = new HmacSha256(Buffer.from(saltKey)).of(Buffer.from(user));
+  const salt = hmac(sha256, Buffer.from(saltKey), Buffer.from(user));
   return {
     iterations: ITERATIONS,
     salt: base64(salt.subarray(0, SALT_BYTES)),

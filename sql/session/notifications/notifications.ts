@@ -9,7 +9,7 @@ import type { KvTxn, SetAside } from '../../../src/base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
-import type { NotificationHooks } from '../functions/session-hooks.ts';
+import type { NotificationHooks } from '../../functions/session-hooks.ts';
 import type { Listener } from './notification-queue.ts';
 import type { Notification, SessionOptions } from '../session-api.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';

@@ -18,7 +18,7 @@ import type {
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../../exec/evaluation-wait.ts';
-import type { AdvisoryHooks, AdvisoryLock } from '../functions/session-hooks.ts';
+import type { AdvisoryHooks, AdvisoryLock } from '../../functions/session-hooks.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { LONG_NAMES } from '../../../src/base/kv/kv-advisory-lock.ts';
 import type { SessionOptions } from '../session-api.ts';
