@@ -24,7 +24,7 @@ import { requireNoTransactionBlock } from './block-checks.ts';
 /** Settings whose value is a list of names. Each name is quoted if necessary. */
 const NAME_LISTS = new Set(['search_path', 'temp_tablespaces']);
 
-/** Opens the implicit transaction of a multi-statement message, so that an error in a later statement undoes this one. */
+/** Opens the implicit transaction of a multi-statement message, so that a later error undoes this statement. */
 export function joinMessage(ctx: Pick<SessionContext, 'ensureBlock'>, { isAlone }: RunMode): void {
   if (!isAlone) ctx.ensureBlock();
 }
