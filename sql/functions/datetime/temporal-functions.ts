@@ -14,7 +14,7 @@ import {
   UNIX_EPOCH_DAYS,
   floorDiv,
 } from '../../types/datetime/calendar.ts';
-import { timetzOfTimestamptz } from '../../types/casts/cast-functions.ts';
+import { timetzOfTimestamptz } from '../../types/casts/conversions.ts';
 import type { Interval, Value } from '../../types/datum.ts';
 import { decimalToNumber } from '../../types/numeric/decimal.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
