@@ -86,6 +86,10 @@ export class ClusterKvClient implements KvClient {
     this.#advisoryLockMonitor = holdWatch;
   }
 
+  clusterVersion(): number {
+    return this.#services.version.current;
+  }
+
   onSchemaChange(listener: SchemaListener): void {
     this.#services.schemaInvalidations.listen(listener);
   }

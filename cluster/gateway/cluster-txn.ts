@@ -86,6 +86,7 @@ import { unchangedRows } from './unchanged-rows.ts';
 import { WriteBuffer } from './write-buffer.ts';
 import { meterOf } from '../../src/base/kv/meter.ts';
 import { meterRound } from './metering.ts';
+import { SINCE } from '../../src/base/version.ts';
 
 /**
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
@@ -455,7 +456,8 @@ export class ClusterTxn implements SessionTxn {
   ): Promise<LockedRow[]> | undefined {
     const upcoming = this.#statement?.upcomingLocks;
     if (upcoming === undefined || !this.#mayLockAhead || !this.#deferred.isEmpty) return undefined;
-    const { router, self } = this.#services;
+    const { router, self, version } = this.#services;
+    if (version.current < SINCE.lockAhead) return undefined;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
     // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
     if (keys.some((key) => this.#grants.locks.has(key))) return undefined;

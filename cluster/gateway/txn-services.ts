@@ -47,6 +47,8 @@ export interface TxnServices {
   readonly census: LockCensus;
   readonly ids: IdSource;
   readonly schemaInvalidations: SchemaInvalidations;
+  /** The cluster version. */
+  readonly version: { readonly current: number };
   readonly questions: PeerQuestions;
   readonly leaderScans: LeaderScans;
   readonly gate: ContentionGate;

@@ -27,17 +27,15 @@ import {
   encodeMembership,
   isBootstrapVersion,
 } from './membership-record.ts';
+import type { ClusterVersion } from './cluster-version.ts';
+import { SINCE } from '../../src/base/version.ts';
 
 export interface MembershipAdminPorts {
   readonly kv: Pick<KvClient, 'begin'>;
   readonly membership: MembershipManager;
   readonly clock: QuorumClock;
   readonly hlc: Hlc;
-  /**
-   * Returns the members that have not announced support for membership records. They may be running the previous
-   * release.
-   */
-  readonly olderPeers: () => readonly NodeId[];
+  readonly version: ClusterVersion;
   readonly isUp: (peer: NodeId) => boolean;
 }
 
@@ -51,16 +49,6 @@ export class MembershipAdmin {
 
   constructor(ports: MembershipAdminPorts) {
     this.#ports = ports;
-  }
-
-  /**
-   * Returns true if no member can be running an older release, which would misread the data written by replica changes
-   * and merges.
-   */
-  isUpgraded(): boolean {
-    return (
-      !isBootstrapVersion(this.#ports.membership.current) || this.#ports.olderPeers().length === 0
-    );
   }
 
   async join(
@@ -94,7 +82,7 @@ export class MembershipAdmin {
 
   /**
    * Advances the membership record past its bootstrap version. Must be called before the first move or merge. From then
-   * on, the previous release can neither connect as a peer nor open this data.
+   * on, version 2 can neither connect as a peer nor open this data.
    */
   async leaveBootstrapVersion(): Promise<void> {
     if (!isBootstrapVersion(this.#ports.membership.current)) return;
@@ -144,7 +132,10 @@ export class MembershipAdmin {
   ): Promise<MembershipRecord> {
     // An older node that is down does not block the change, because it may be gone permanently. If it comes back, it is
     // rejected until it has been upgraded.
-    const older = this.isUpgraded() ? [] : this.#ports.olderPeers().filter(this.#ports.isUp);
+    const { membership, version, isUp } = this.#ports;
+    const older = membership.peers.filter(
+      (peer) => isUp(peer) && version.of(peer) < SINCE.membershipChanges,
+    );
     if (older.length > 0) {
       const nodes = older.join(', ');
       const hint = 'Upgrade all nodes to this version first.';
@@ -163,7 +154,7 @@ export class MembershipAdmin {
   async #tryChange(
     change: (membership: MembershipRecord) => MembershipRecord,
   ): Promise<MembershipRecord> {
-    const { kv, membership } = this.#ports;
+    const { kv, membership, version } = this.#ports;
     const txn = kv.begin({ txnMaxBytes: TXN_BYTES_MAX, signal: new AbortController().signal });
     try {
       const [row] = await txn.lock([MEMBERSHIP_KEY], undefined, LOCK);
@@ -173,7 +164,8 @@ export class MembershipAdmin {
       const before = membership.current;
       const changed = change(before);
       if (changed === before) return before;
-      const next = { ...changed, version: before.version + 1 };
+      const clusterVersion = Math.max(version.current, SINCE.membershipChanges);
+      const next = { ...changed, version: before.version + 1, clusterVersion };
       await txn.put(MEMBERSHIP_KEY, encodeMembership(next), undefined);
       await txn.commit();
       await membership.adopt(next);

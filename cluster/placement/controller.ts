@@ -23,7 +23,7 @@ export interface ControllerPorts {
   readonly knowledge: NodeKnowledge;
   readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
   readonly ask: (node: NodeId, request: SurveyRequest) => Promise<SurveyResponse | undefined>;
-  /** Returns false while a node may be running the previous release, which supports neither moves nor merges. */
+  /** Returns false while a node may be running a release that supports neither moves nor merges. */
   readonly mayAct: () => boolean;
   readonly isAutomatic: (range: RangeId) => boolean;
   /** Executes a step. Resolves to undefined on success, or else to the reason for the failure. */

@@ -124,7 +124,7 @@ export interface LockRequest extends Routed {
   readonly inSpans?: boolean | undefined;
   /**
    * True for a look-ahead request (lock-ahead.ts), whose `wait` is `nowait`. It still waits for reservations, but not
-   * for schema changes. Older releases treat it as an ordinary NOWAIT.
+   * for schema changes. It is sent only from cluster version `SINCE.lockAhead`.
    */
   readonly isAhead?: boolean | undefined;
 }

@@ -127,6 +127,7 @@ function membershipAfter(
     nodes,
     nextId: before.nextId + NODE_IDS_AHEAD,
     copies: before.copies,
+    ...(before.clusterVersion === undefined ? {} : { clusterVersion: before.clusterVersion }),
     acceptors: { generation: before.acceptors.generation + COUNTS_AHEAD, members, outgoing: [] },
   };
 }

@@ -1,6 +1,6 @@
 /**
  * The round-trip times between all pairs of nodes, as far as this node knows them. Each node measures its own (see
- * `PeerEcho`) and broadcasts them. A node of an older version sends none and ignores those that it receives.
+ * `PeerEcho`) and broadcasts them.
  *
  * The values should reflect network distance and not load. So each is the minimum of several measurements, and the
  * distance between nodes on the same host is zero. If all nodes share one host, nothing is measured.

@@ -47,7 +47,6 @@ export class PeerEcho {
       const quickest = found.reduce((a, b) => (b.roundTripMs < a.roundTripMs ? b : a));
       this.#distances.set(peer, quickest);
     } catch {
-      // The peer is down, or runs an older version without this message.
       this.#distances.delete(peer);
     } finally {
       this.#measuring.delete(peer);

@@ -16,7 +16,7 @@ export function saslprep(password: string): string {
 }
 
 /**
- * Returns the forms of the password that a stored verifier may be derived from. Releases up to commit c7906ddc also
+ * Returns the forms of the password that a stored verifier may be derived from. Releases up to version 3 also
  * normalized passwords with prohibited characters.
  */
 export function passwordForms(password: string): readonly string[] {

@@ -6,3 +6,11 @@ export const RELEASE_VERSION = 4;
 
 /** The oldest release that can be in a cluster with this one. */
 export const OLDEST_PEER_VERSION = 2;
+
+/** The cluster version from which each feature may be used. The cluster version is the lowest release of any member. */
+export const SINCE = {
+  /** Version 2 would misread the data that changes of members, replica moves and merges write. */
+  membershipChanges: 3,
+  /** An older leader would treat a look-ahead request as an ordinary NOWAIT, without its limits. */
+  lockAhead: 4,
+} as const;

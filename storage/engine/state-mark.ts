@@ -3,13 +3,18 @@
  * version, and the number of the last batch that other durable state depends on. An engine with fewer batches has lost
  * data (ENGINE-6).
  *
- * If the file does not exist, the engine is empty or has format version 1. The manual lists the format versions.
+ * If the file does not exist, the engine is empty or has format version 1. The manual lists the versions.
  */
 import type { Disk } from '../../src/base/env/disk.ts';
 import { crc32Text } from '../codec/checksum.ts';
 import { EngineError } from './engine.ts';
+import { RELEASE_VERSION } from '../../src/base/version.ts';
 
-export const FORMAT_VERSION = 3;
+/**
+ * Every release marks the data as its own before it connects to a peer, and older releases then refuse it. So a member
+ * never goes back to a release below the one it has announced, which the cluster version relies on.
+ */
+export const FORMAT_VERSION = RELEASE_VERSION;
 const FILE = 'state-mark';
 
 /**

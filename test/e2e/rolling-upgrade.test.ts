@@ -2,17 +2,23 @@
  * Tests a rolling upgrade from an earlier release to the current build, while clients at every node transfer money. The
  * two versions must work together throughout. Old nodes must reject features that only the new version has.
  */
-import { afterAll, expect, it } from 'vitest';
-import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
+import fs from 'node:fs';
+import path from 'node:path';
+import { afterEach, expect, it } from 'vitest';
+import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
+import { RELEASE_VERSION } from '../../src/base/version.ts';
 
-/** The earliest commit whose nodes can run in a cluster with later versions. */
-const RELEASE = 'a5d7bf9';
+/** The releases whose nodes can run in a cluster with this one. */
+const RELEASES = [
+  { version: 2, commit: 'a5d7bf9' },
+  { version: 3, commit: 'c7906ddc' },
+];
 const NODES = [1, 2, 3];
 
 let cluster: ProcessCluster | undefined;
-afterAll(() => cluster?.stop());
+afterEach(() => cluster?.stop());
 
 /**
  * Checks that an old node without row security rejects statements on a secured table, but can still lead the table's
@@ -46,23 +52,63 @@ async function securesTable(cluster: ProcessCluster): Promise<void> {
   client.close();
 }
 
-it('is upgraded node by node without losing data', async ({ skip }) => {
-  const program = releasedProgram(RELEASE);
-  if (program === undefined) skip('this clone has no history back to that release');
-  cluster = await ProcessCluster.start({ program });
-  const bank = new BankWorkload(cluster);
-  await bank.setUp();
-  bank.start();
-  await bank.progress(10, ...NODES);
-  for (const id of NODES) {
-    await cluster.kill(id, 'SIGTERM');
-    await bank.progress(5, ...NODES.filter((other) => other !== id));
-    cluster.startNode(id, MAIN);
+async function untilClusterVersion(
+  cluster: ProcessCluster,
+  id: number,
+  version: number,
+): Promise<void> {
+  await until(
+    `cluster version ${version} at node ${id}`,
+    async () => (await cluster.status(id))?.clusterVersion === version,
+  );
+}
+
+function logOf(cluster: ProcessCluster, id: number): string {
+  const files = ['output', 'log'].map((name) => path.join(cluster.node(id).dir, name));
+  return files.map((file) => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : '')).join('');
+}
+
+/** Checks that the old program on an empty directory is refused, and that the node returns when it is upgraded. */
+async function refusesOldProgram(
+  cluster: ProcessCluster,
+  program: string | undefined,
+): Promise<void> {
+  await cluster.kill(3);
+  cluster.loseData(3);
+  cluster.startNode(3, program);
+  await until('the refusal', () =>
+    logOf(cluster, 1).includes(`but the cluster needs version ${RELEASE_VERSION}`),
+  );
+  expect((await cluster.status(1))?.peers.find(({ nodeId }) => nodeId === 3)?.isUp).toBe(false);
+  await cluster.kill(3);
+  cluster.startNode(3, MAIN);
+  await cluster.whenReady(3);
+}
+
+it.for(RELEASES)(
+  'is upgraded from version $version node by node without losing data',
+  { timeout: 300_000 },
+  async ({ version, commit }, { skip }) => {
+    const program = releasedProgram(commit);
+    if (program === undefined) skip('this clone has no history back to that release');
+    cluster = await ProcessCluster.start({ program });
+    const bank = new BankWorkload(cluster);
+    await bank.setUp();
+    bank.start();
     await bank.progress(10, ...NODES);
-    if (id === 1) await securesTable(cluster);
-  }
-  await bank.stop();
-  expect(bank.violations).toEqual([]);
-  const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
-  for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
-}, 300_000);
+    for (const id of NODES) {
+      await cluster.kill(id, 'SIGTERM');
+      await bank.progress(5, ...NODES.filter((other) => other !== id));
+      cluster.startNode(id, MAIN);
+      await bank.progress(10, ...NODES);
+      if (id === 1 && version === 2) await securesTable(cluster);
+      await untilClusterVersion(cluster, id, id === 3 ? RELEASE_VERSION : version);
+    }
+    await bank.stop();
+    await untilClusterVersion(cluster, 1, RELEASE_VERSION);
+    await refusesOldProgram(cluster, program);
+    expect(bank.violations).toEqual([]);
+    const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
+    for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
+  },
+);

@@ -10,6 +10,7 @@ import type { DiskCopy } from '../../src/app/sim/cluster.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 import { Setting } from './setting.ts';
+import { RELEASE_VERSION } from '../../src/base/version.ts';
 
 async function untilReady({ world, cluster }: Setting, ...ids: number[]): Promise<boolean> {
   return world.run(60_000, () => ids.every((id) => cluster.at(id).node?.isReady === true));
@@ -263,4 +264,16 @@ it('from a separately bootstrapped cluster is rejected until it is rebuilt from 
   cluster.crash(1);
   await world.run(5000);
   expect(await countAt(setting, 3)).toBe('SELECT 1 1');
+});
+
+it('remembers the cluster version, and tells it to a node that has lost its disk', async () => {
+  const { world, cluster } = await Setting.start(1);
+  const versionAt = (id: number): number => must(cluster.at(id).node).kv.clusterVersion();
+  await world.run(1000);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  await cluster.boot(1);
+  cluster.replaceDisk(2);
+  await cluster.boot(2);
+  await world.run(1000);
+  expect([versionAt(1), versionAt(2)]).toEqual([RELEASE_VERSION, RELEASE_VERSION]);
 });

@@ -48,6 +48,7 @@ import { localCluster } from './local-cluster.ts';
 import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/base/kv/read-filter.ts';
 import { isUnaffected } from '../../src/base/kv/read-filter.ts';
 import { NO_PEERS } from './no-peers.ts';
+import { RELEASE_VERSION } from '../../src/base/version.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -157,6 +158,10 @@ export class LocalKv implements KvClient, LocalStore {
 
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock {
     return new LocalAdvisoryLock(this, ++this.#order, name, options);
+  }
+
+  clusterVersion(): number {
+    return RELEASE_VERSION;
   }
 
   leaderOf(): NodeId {

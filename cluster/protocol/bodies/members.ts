@@ -25,8 +25,10 @@ export interface MemberAnnouncement {
   readonly seen: Incarnation | undefined;
   /** The sender's locality. Absent if none is configured or the sender runs an older version. */
   readonly locality?: string | undefined;
-  /** Absent if the sender runs an older version that does not support membership changes. */
+  /** Sent since version 3, which needs it to recognize peers that support membership changes. */
   readonly knowsRosters?: boolean;
+  /** Sent since version 4. */
+  readonly versions?: AnnouncedVersions;
   /** True if the sender wants the receiver's announcement in reply. */
   readonly isAsking: boolean;
 }
@@ -41,4 +43,11 @@ export interface MarkAnswer {
   /** Undefined if the responding node does not lead the range, or leads it in a different term than the mark's. */
   readonly mark: LogPosition | undefined;
   readonly isTaken: boolean;
+}
+export interface AnnouncedVersions {
+  readonly release: number;
+  /** The cluster version, as far as the sender knows. */
+  readonly cluster: number;
+  /** The version of the sender's membership record. */
+  readonly record: number;
 }

@@ -5,8 +5,7 @@
  * answer since the range's offer has arrived, all belong to one session, and none has listed the range as woken.
  * Otherwise the range wakes, and only the earlier answers count toward its lease.
  *
- * A range quiesces only if its followers answer coalesced heartbeats. Nodes of an older release do not, and keep
- * getting ordinary heartbeats.
+ * A range quiesces only if its live followers answer coalesced heartbeats. Otherwise they keep getting ordinary ones.
  */
 import type { NodeId, RangeId } from '../../../src/base/ids.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';

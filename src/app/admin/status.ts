@@ -25,6 +25,9 @@ export interface RangeStatus {
 export interface NodeStatus {
   readonly nodeId: number;
   readonly clusterId: string;
+  /** The node's release, and the lowest release of any member. Version 3 and older report neither. */
+  readonly version?: number;
+  readonly clusterVersion?: number;
   /** True if the node knows a leader for each of its ranges and accepts SQL clients. */
   readonly isReady: boolean;
   /** A sentence that explains why the node is not a voting member yet, or absent if it is one. */

@@ -33,6 +33,7 @@ import type { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { NodeSettings } from './config.ts';
 import { txnMemoryOf } from './memory-shares.ts';
 import type { NodePorts } from './node-ports.ts';
+import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -42,6 +43,7 @@ interface GatewayParts {
   readonly clock: QuorumClock;
   readonly transport: Transport;
   readonly membership: MembershipManager;
+  readonly version: ClusterVersion;
   readonly store: Store;
   readonly mvcc: MvccStore;
   readonly scratch: NodePorts['scratch'];
@@ -100,6 +102,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
     wakeUps: new WakeUps(transport, peers),
     leaderScans: new LeaderScans(env, transport),
+    version: parts.version,
     questions: new PeerQuestions(transport, peers),
     nodes: () => membership.current.nodes.map(({ id }) => parts.nodeInfo(id)),
   };

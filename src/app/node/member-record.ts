@@ -28,6 +28,8 @@ export interface MemberRecord {
    * Last reported locality of each other member, by node id. It is saved so that it is known while that member is down.
    */
   readonly localities?: Readonly<Record<string, string>> | undefined;
+  /** The highest cluster version that this node has known. */
+  readonly clusterVersion?: number;
 }
 
 /**

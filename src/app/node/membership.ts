@@ -34,6 +34,8 @@ import type { MemberRecord } from './member-record.ts';
 import { isLaterIncarnation, writeRecord } from './member-record.ts';
 import type { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
+import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import { OLDEST_PEER_VERSION } from '../../base/version.ts';
 
 export interface MembershipPorts {
   readonly env: Env;
@@ -41,6 +43,8 @@ export interface MembershipPorts {
   readonly transport: Transport;
   readonly rebuild: Rebuild;
   readonly membership: MembershipManager;
+  readonly version: ClusterVersion;
+  readonly onVersion: (clusterVersion: number) => void;
   /**
    * Gathers the quorum clock from a majority of the other nodes, which advances the local clock. Throws `unavailable`
    * after a timeout.
@@ -89,6 +93,7 @@ export class Membership {
   #loggedReason = '';
   /** Name of the last outdated incarnation that was logged, so that the warning is not repeated. */
   #loggedOutdatedName = '';
+  #appliedVersion: number;
   #isStopped = false;
 
   constructor(
@@ -103,6 +108,8 @@ export class Membership {
     this.#self = of.self;
     this.#record = of.record;
     this.#locality = of.locality;
+    this.#appliedVersion = ports.version.current;
+    ports.onVersion(this.#appliedVersion);
     ports.transport.introduction = {
       own: () => (this.isVotingMember ? JSON.stringify(this.#record.founders) : ''),
       refusalOf: (peer, text) => this.#refusalOf(peer, text),
@@ -120,11 +127,6 @@ export class Membership {
     return this.#record.founders;
   }
 
-  /** Returns the peers that are not known to support membership changes, because they may run an older version. */
-  olderPeers(): readonly NodeId[] {
-    return this.#others().filter((peer) => this.#announcements.get(peer)?.knowsRosters !== true);
-  }
-
   /** Checks whether Raft and clock messages from `peer` may be processed. */
   accepts(peer: NodeId): boolean {
     return this.#announcements.has(peer) && !this.#foreignPeers.has(peer);
@@ -136,6 +138,8 @@ export class Membership {
   }
 
   start(): void {
+    this.#ports.membership.onChange(() => this.#advanceVersion());
+    this.#advanceVersion();
     // The two loops must be independent. A rebuild step may wait for peers whose messages are ignored until they have
     // answered an announcement.
     Promise.all([this.#announceLoop(), this.#advanceLoop()]).catch((error: unknown) =>
@@ -276,19 +280,38 @@ export class Membership {
     const now = this.#ports.env.clock.monotonicMs();
     this.#majoritySinceMs ??= now;
     const isLate = now - this.#majoritySinceMs >= BOOTSTRAP_GRACE_MS;
-    if (count === this.#memberCount || isLate) await this.#become('member', founders);
+    if (count < this.#memberCount && !isLate) return;
+    this.#ports.version.bootstrap();
+    await this.#become('member', founders);
   }
 
   async #become(state: MemberState, founders = this.#record.founders): Promise<void> {
+    const clusterVersion = this.#ports.version.current;
     await this.#save((record) => {
       const { life } = record;
       const isRebuilt =
         record.state === 'rebuilding' || isLaterIncarnation(this.#incarnationSeenByPeers, life);
       const latest = Math.max(this.#incarnationSeenByPeers.number, life.number);
       const number = state === 'member' && isRebuilt ? latest + INCARNATION_JUMP : life.number;
-      return { ...record, state, founders, life: { ...life, number } };
+      return { ...record, state, founders, life: { ...life, number }, clusterVersion };
     });
     this.#ports.env.log.info({ state }, 'member: state changed');
+    this.#advanceVersion();
+  }
+
+  /** Recomputes the cluster version, and applies, stores and spreads a rise. */
+  #advanceVersion(): void {
+    const { version, onVersion, env } = this.#ports;
+    // The membership record of any other node may be that of a lost or outdated directory.
+    if (this.isVotingMember) version.advance();
+    const clusterVersion = version.current;
+    if (clusterVersion > this.#appliedVersion) onVersion(clusterVersion);
+    this.#appliedVersion = clusterVersion;
+    const stored = this.#record.clusterVersion ?? OLDEST_PEER_VERSION;
+    if (!this.isVotingMember || clusterVersion <= stored) return;
+    env.log.info({ clusterVersion }, 'member: the cluster version was raised');
+    this.#saveLater({ clusterVersion });
+    for (const peer of this.#others()) this.#announce(peer, false);
   }
 
   /**
@@ -328,6 +351,7 @@ export class Membership {
       if (seen !== undefined && isLaterIncarnation(seen, this.#incarnationSeenByPeers))
         this.#incarnationSeenByPeers = seen;
       if (state === 'member') this.#noteIncarnation(from, life);
+      this.#ports.version.note(from, heard);
     }
     this.#noteLocality(from, heard.locality);
     if (
@@ -339,6 +363,7 @@ export class Membership {
       this.#saveLater({ state: 'rebuilding' });
       this.#ports.onOlder();
     }
+    this.#advanceVersion();
     if (heard.isAsking) this.#announce(from, false);
   }
 
@@ -399,6 +424,7 @@ export class Membership {
       life,
       isAsking,
       knowsRosters: true,
+      versions: this.#ports.version.own,
       seen: seen[peer],
       ...(this.#locality === undefined ? {} : { locality: this.#locality }),
     };

@@ -24,9 +24,11 @@ import type { Membership } from './membership.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
 import { withoutValues } from '../../base/kv/keyspace.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 
 export interface NodeParts {
   readonly config: NodeConfig;
+  readonly clusterVersion: number;
   readonly isReady: boolean;
   readonly waitsFor: string | undefined;
   readonly sqlPort: number;
@@ -51,6 +53,8 @@ export function statusOf(node: NodeParts): NodeStatus {
   return {
     nodeId: config.nodeId,
     clusterId: config.clusterId,
+    version: RELEASE_VERSION,
+    clusterVersion: node.clusterVersion,
     isReady: node.isReady,
     waitsFor: node.waitsFor,
     warnings: [...network.warnings, ...node.store.damaged.warnings],

@@ -85,7 +85,7 @@ import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
 import { Rebuild } from './rebuild.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 
 const MONITOR_MS = 500;
 const READY_RETRY_MS = 50;
@@ -107,6 +107,7 @@ export class QuorateNode {
   readonly store: Store;
   readonly transport: Transport;
   readonly membership: MembershipManager;
+  readonly version: ClusterVersion;
   readonly admin: MembershipAdmin;
   readonly changes: RangeChanges;
   readonly #locator: RangeLocator;
@@ -169,7 +170,7 @@ export class QuorateNode {
     );
     this.transport = new Transport(env, network, {
       self: this.#self,
-      versionOf: () => RELEASE_VERSION,
+      versionOf: (peer) => this.version.of(peer),
       readHlc: () => this.hlc.read(),
       onStamp: (from, hlc, wallMs) => {
         // The HLC on an append's frame is at least as high as its entries, so it would also advance an acceptor's
@@ -182,6 +183,7 @@ export class QuorateNode {
     this.#echo = new PeerEcho(this.transport, env.clock);
     const { transport } = this;
     this.membership = this.#makeMembership(membership);
+    this.version = new ClusterVersion(this.membership, durable.record.clusterVersion);
     const peers = (): readonly NodeId[] => this.membership.peers;
     this.#membership = new Membership(
       {
@@ -189,6 +191,8 @@ export class QuorateNode {
         transport,
         disk: ports.disk,
         membership: this.membership,
+        version: this.version,
+        onVersion: (version) => network.setClusterVersion?.(version),
         rebuild: new Rebuild({
           self: this.#self,
           transport,
@@ -301,7 +305,7 @@ export class QuorateNode {
       membership,
       clock,
       hlc,
-      olderPeers: () => this.#membership.olderPeers(),
+      version: this.version,
       isUp: (peer) => this.#isUp(peer),
     });
   }
@@ -477,6 +481,7 @@ export class QuorateNode {
       clock,
       transport,
       membership,
+      version: this.version,
       store,
       mvcc: this.#mvcc,
       scratch: this.#ports.scratch,
@@ -682,6 +687,7 @@ export class QuorateNode {
     const { networkStatus, usage } = this.#ports;
     return statusOf({
       config: { ...this.#config, members: this.membership.current.nodes },
+      clusterVersion: this.version.current,
       isReady: this.isReady,
       waitsFor: this.waitsFor,
       sqlPort: this.#sql.port,

@@ -65,6 +65,8 @@ export interface Network {
   send(to: NodeId, frame: Uint8Array): void;
   /** Sets the cluster's members, including this node. Called before `start` and after every membership change. */
   setPeers?(membership: PeerMembership): void;
+  /** Disconnects and refuses peers of releases below `version`. Called before `start` and after every rise. */
+  setClusterVersion?(version: number): void;
   stop(): Promise<void>;
 }
 

@@ -499,6 +499,11 @@ export interface NodeInfo {
 
 export interface KvClient {
   readonly peers: KvPeers;
+  /**
+   * Returns the cluster version: no member runs an older release, or ever will. Compare it with `SINCE` before using a
+   * feature that an older node would misread. It only rises, but nodes may see a rise at different times.
+   */
+  clusterVersion(): number;
   readonly nodeId: NodeId;
   /**
    * Begins a transaction. This costs nothing until the first read, lock or write. The quorum clock is gathered for the

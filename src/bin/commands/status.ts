@@ -9,6 +9,7 @@ import { formatSize } from '../../app/node/memory-shares.ts';
 import { listedNodes } from '../../app/host/directory/host-nodes.ts';
 import { readConfig } from '../../app/host/directory/node-file.ts';
 import type { HttpFlags } from '../cli/client-commands.ts';
+import type { NodeStatus } from '../../app/admin/status.ts';
 
 /** Returns the nodes' HTTP addresses, from `--data DIR` or `--http HOST:PORT,...`. */
 export function addressesIn(values: HttpFlags): readonly HttpAddress[] {
@@ -35,7 +36,7 @@ export async function runStatus(flags: HttpFlags, showsReasons: boolean): Promis
       `node ${status.nodeId}  ${status.isReady ? 'serving' : 'not ready'}  sql ${host}:` +
         `${status.sqlPort}  clients ${status.clientCount}  ranges ${status.ranges.length}  ` +
         `leads ${status.ranges.filter((range) => range.isLeader).length}  ` +
-        `rss ${formatSize(status.rssBytes)} of ${formatSize(status.memory.budgetBytes)}\n`,
+        `rss ${formatSize(status.rssBytes)} of ${formatSize(status.memory.budgetBytes)}${versionsOf(status)}\n`,
     );
     if (status.locality !== undefined) process.stdout.write(`  locality ${status.locality}\n`);
     if (status.waitsFor !== undefined) process.stdout.write(`  ${status.waitsFor}\n`);
@@ -61,6 +62,11 @@ export async function runStatus(flags: HttpFlags, showsReasons: boolean): Promis
   if (shown === whys && whys.size === 0)
     process.stdout.write('no range has a change in progress or blocked\n');
   return isAllGood ? 0 : 1;
+}
+
+function versionsOf({ version, clusterVersion }: NodeStatus): string {
+  if (version === undefined || clusterVersion === undefined) return '';
+  return `  version ${version}  cluster version ${clusterVersion}`;
 }
 
 interface Access {

@@ -100,7 +100,7 @@ describe('frames', () => {
 describe('peers', () => {
   it('with another protocol version are rejected, and the fix is logged once', async () => {
     const a = await startEndpoint(A, await ports());
-    for (const protocol of [1, 1, 4]) {
+    for (const protocol of [1, 1, 5]) {
       const socket = await connect(a.network.port);
       socket.write(hello('one', 2, protocol));
       await closed(socket);
@@ -108,7 +108,7 @@ describe('peers', () => {
     const advice = 'stop all nodes, then start them all with the same version';
     expect(a.said).toEqual([
       `network: refused 127.0.0.1: node 2 runs an older version than node 1: ${advice}`,
-      `network: refused 127.0.0.1: node 2 runs a newer version than node 1: ${advice}`,
+      'network: refused 127.0.0.1: node 1 runs version 4, but the cluster needs version 5: upgrade node 1',
     ]);
   });
 
@@ -240,15 +240,24 @@ describe('membership changes', () => {
     older.write(Buffer.concat([hello('one', 2), framed(Buffer.from('here'))]));
     await until(a, () => a.frames.length === 1);
     expect((await requestJoin(member, undefined, application)).text).toContain('upgrade it first');
-    a.network.setPeers(rosterOf(1, at));
+    a.network.setClusterVersion(3);
     await closed(older);
     const again = await connect(a.network.port);
     again.write(hello('one', 2));
     const [answer] = (await once(again, 'data')) as [Buffer];
     expect(answer.toString()).toContain(
-      'node 2 runs a version that does not support membership changes',
+      'node 2 runs version 2, but the cluster needs version 3: upgrade node 2',
     );
     again.destroy();
+  });
+
+  it('do not admit a node of an older release', async () => {
+    const a = await startEndpoint(A, await ports(), { reception });
+    const older = await connect(a.network.port);
+    older.write(framed(Buffer.from(['quorate: may I join?', 'one', LOOPBACK, 9].join('\n'))));
+    const [answer] = (await once(older, 'data')) as [Buffer];
+    expect(answer.toString()).toContain('the new node runs version 3');
+    older.destroy();
   });
 });
 

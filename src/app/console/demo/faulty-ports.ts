@@ -54,6 +54,7 @@ export class FaultyPorts {
         else this.#sendLater(real, to, frame);
       },
       setPeers: (membership) => real.setPeers?.(membership),
+      setClusterVersion: (version) => real.setClusterVersion?.(version),
       stop: () => real.stop(),
     };
   }

@@ -10,6 +10,7 @@ import { FrameSplitter, withLength } from './frame-splitter.ts';
 import { decodeRefusal } from './peer-hello.ts';
 import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
+import { RELEASE_VERSION, SINCE } from '../../../version.ts';
 
 export interface Cluster {
   readonly id: string;
@@ -26,6 +27,10 @@ interface Address {
 
 export interface JoinRequest extends Address {
   readonly clusterId: string;
+}
+
+export interface ReceivedJoinRequest extends JoinRequest {
+  readonly release: number;
 }
 
 export interface JoinResponse {
@@ -68,11 +73,15 @@ export function encodeClusterInfo({ id, founders, roster: membership }: Cluster)
 }
 
 /** Decodes a join request. Returns undefined if the frame is not a valid one. */
-export function decodeJoinRequest(frame: Buffer): JoinRequest | undefined {
-  const [magic, clusterId = '', host = '', port = ''] = frame.toString('utf8').split('\n');
+export function decodeJoinRequest(frame: Buffer): ReceivedJoinRequest | undefined {
+  const [magic, clusterId = '', host = '', port = '', sent = ''] = frame
+    .toString('utf8')
+    .split('\n');
   const isAddress = /^[\w.:%-]{1,253}$/.test(host) && /^[1-9]\d{0,4}$/.test(port);
   if (magic !== JOIN_REQUEST || !isAddress || Number(port) > 65535) return undefined;
-  return { clusterId, host, port: Number(port) };
+  // The first release that could join did not send its version.
+  const release = /^\d{1,9}$/.test(sent) ? Number(sent) : SINCE.membershipChanges;
+  return { clusterId, host, port: Number(port), release };
 }
 
 export function encodeJoinResponse({ kind, text }: JoinResponse): Buffer {
@@ -96,7 +105,7 @@ export async function requestJoin(
   certificates: PeerCertificates | undefined,
   { clusterId, host, port }: JoinRequest,
 ): Promise<JoinResponse> {
-  const lines = [JOIN_REQUEST, clusterId, host, String(port)];
+  const lines = [JOIN_REQUEST, clusterId, host, String(port), String(RELEASE_VERSION)];
   const answer = await sendRequest(member, certificates, lines, JOIN_TIMEOUT_MS);
   if ('problem' in answer) {
     const { problem } = answer;

@@ -5,26 +5,19 @@
  */
 import type { NodeId } from '../../../ids.ts';
 import { withLength } from './frame-splitter.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../../version.ts';
 
-/**
- * The version of the whole protocol between nodes, including range snapshots. Increase it with every change that a node
- * of the previous release would misread. Nodes reject peers with an incompatible version.
- */
-export const PROTOCOL = 3;
-/**
- * The version announced as long as the cluster's membership has never changed, so that older releases can still
- * participate.
- */
-export const FIXED_MEMBERS_PROTOCOL = 2;
 export const HELLO_BYTES_MAX = 1024;
 
 const MAGIC = /^quorate(\d+)$/;
 const ID = /^\d{1,9}$/;
+const SAME_FOUNDERS = 'all nodes need the same --init-nodes';
 const REFUSAL = 'refused';
 /** Unprintable characters in a peer's text are replaced, because that text ends up in the log. */
 const UNPRINTABLE = /\p{C}/gu;
 
 export interface Hello {
+  /** The cluster version as the sender knows it. A node of an older release refuses the hello. */
   readonly protocol: number;
   readonly clusterId: string;
   /** The sender's node id as written, which may not be that of a member. */
@@ -33,7 +26,7 @@ export interface Hello {
   readonly to: string | undefined;
   /** The sender's `Introduction` text, or an empty string. */
   readonly introduction: string;
-  /** The newest protocol version that the sender supports. */
+  /** The sender's release. */
   readonly newest: number;
 }
 
@@ -45,7 +38,7 @@ export function encodeHello(of: {
   readonly introduction: string;
 }): Buffer {
   const { protocol, clusterId, from, to, introduction } = of;
-  const lines = [`quorate${protocol}`, clusterId, from, to, introduction, PROTOCOL];
+  const lines = [`quorate${protocol}`, clusterId, from, to, introduction, RELEASE_VERSION];
   return withLength(Buffer.from(lines.join('\n')));
 }
 
@@ -65,7 +58,7 @@ export function decodeHello(frame: Buffer): Hello | undefined {
 export function helloProblem(
   { protocol, newest, clusterId, from, to }: Hello,
   own: {
-    /** The protocol version that this node currently speaks. */
+    /** The cluster version as this node knows it. */
     readonly protocol: number;
     readonly self: NodeId;
     readonly clusterId: string;
@@ -85,21 +78,23 @@ export function helloProblem(
   if (own.isStruckOff(Number(from))) return removedNodeReason(from);
   if (!own.members.some((id) => String(id) === from)) {
     const cause =
-      protocol === PROTOCOL
-        ? `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join`
-        : 'all nodes need the same --init-nodes';
+      protocol === OLDEST_PEER_VERSION
+        ? SAME_FOUNDERS
+        : `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join; otherwise, ${SAME_FOUNDERS}`;
     return `node ${from} is not a member known to node ${self}: ${cause}`;
   }
-  const isKnown = protocol >= FIXED_MEMBERS_PROTOCOL && protocol <= PROTOCOL;
-  if (isKnown && newest >= own.protocol) return undefined;
-  if (isKnown) {
-    return `node ${from} runs a version that does not support membership changes: upgrade it to the version of node ${self}`;
+  if (protocol > RELEASE_VERSION) return outdatedNodeReason(self, RELEASE_VERSION, protocol);
+  if (protocol >= OLDEST_PEER_VERSION) {
+    return newest < own.protocol ? outdatedNodeReason(from, newest, own.protocol) : undefined;
   }
-  const which = protocol > PROTOCOL ? 'a newer' : 'an older';
   return (
-    `node ${from} runs ${which} version than node ${self}: ` +
+    `node ${from} runs an older version than node ${self}: ` +
     'stop all nodes, then start them all with the same version'
   );
+}
+
+function outdatedNodeReason(id: string, release: number, clusterVersion: number): string {
+  return `node ${id} runs version ${release}, but the cluster needs version ${clusterVersion}: upgrade node ${id}`;
 }
 
 /**

@@ -14,7 +14,7 @@ import { QuorateError } from '../../../errors.ts';
 import type { NodeId } from '../../../ids.ts';
 import { protocolOf } from '../../../wrong-port.ts';
 import type { Logger, Network, NetworkHandlers, PeerMembership } from '../../env.ts';
-import type { JoinRequest, JoinHandler } from './join-protocol.ts';
+import type { JoinHandler, ReceivedJoinRequest } from './join-protocol.ts';
 import {
   decodeJoinRequest,
   encodeJoinResponse,
@@ -24,9 +24,7 @@ import {
 import { FrameSplitter } from './frame-splitter.ts';
 import { PendingHandshakes } from './pending-handshakes.ts';
 import {
-  FIXED_MEMBERS_PROTOCOL,
   HELLO_BYTES_MAX,
-  PROTOCOL,
   decodeHello,
   decodeRefusal,
   encodeRefusal,
@@ -40,6 +38,7 @@ import { TLS_HANDSHAKE, certificateProblem, tlsAcceptor } from './peer-tls.ts';
 import { RefusalLog } from '../net/refusal-log.ts';
 import { SERVER_OPTIONS, withSharedReads } from '../net/shared-reads.ts';
 import { rejectWrongPort } from '../net/wrong-port.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION, SINCE } from '../../../version.ts';
 
 export interface TcpNetworkOptions extends LinkOptions {
   readonly host: string;
@@ -69,8 +68,9 @@ export class TcpNetwork implements Network {
   readonly #pendingHandshakes = new PendingHandshakes();
   readonly #inbound = new Map<NodeId, net.Socket>();
   readonly #up = new Set<NodeId>();
-  /** Connected peers that run an older release without support for membership changes. */
-  readonly #older = new Set<NodeId>();
+  /** The release of each peer, from the hello of its latest connection. */
+  readonly #releases = new Map<NodeId, number>();
+  #clusterVersion = OLDEST_PEER_VERSION;
   #peers: readonly PeerAddress[];
   /** The membership record. Undefined as long as membership has never changed. */
   #membership: PeerMembership | undefined;
@@ -96,11 +96,26 @@ export class TcpNetwork implements Network {
     this.#peers = membership.nodes.map(({ id, host, peerPort: port }) => {
       return this.#options.peers.find((founder) => founder.id === id) ?? { id, host, port };
     });
-    // Disconnect peers on older releases, which would misread the new messages. They get the reason when they
-    // reconnect.
-    for (const id of this.#older) this.#inbound.get(id)?.destroy();
+    this.#updateLinksIfListening();
+  }
+
+  setClusterVersion(version: number): void {
+    this.#clusterVersion = version;
+    // Older peers get the reason when they reconnect.
+    for (const [id, release] of this.#releases) if (release < version) this.#disconnect(id);
+    this.#updateLinksIfListening();
+  }
+
+  #updateLinksIfListening(): void {
     if (this.#handlers !== undefined && this.#server?.listening === true)
       this.#updateLinks(this.#handlers);
+  }
+
+  #disconnect(peer: NodeId): void {
+    const link = this.#links.get(peer);
+    this.#links.delete(peer);
+    link?.close();
+    this.#inbound.get(peer)?.destroy();
   }
 
   send(to: NodeId, frame: Uint8Array): void {
@@ -126,17 +141,14 @@ export class TcpNetwork implements Network {
   /** Opens a link to each current peer, and closes the connections to former peers. */
   #updateLinks(handlers: NetworkHandlers): void {
     const { self, onRemoved } = this.#options;
-    for (const [id, link] of this.#links) {
-      if (this.#peers.some((peer) => peer.id === id)) continue;
-      this.#links.delete(id);
-      link.close();
-      this.#inbound.get(id)?.destroy();
+    for (const id of this.#links.keys()) {
+      if (!this.#peers.some((peer) => peer.id === id)) this.#disconnect(id);
     }
     for (const peer of this.#peers) {
       if (peer.id === self || this.#links.has(peer.id)) continue;
       const link = new PeerLink(peer, this.#options, {
         refusals: this.#refusals,
-        protocol: () => this.#protocol,
+        protocol: () => this.#clusterVersion,
         introduction: () => handlers.introduction.own(),
         onChange: () => this.#onChange(peer.id),
         onRefused: (reason) => {
@@ -146,10 +158,6 @@ export class TcpNetwork implements Network {
       this.#links.set(peer.id, link);
       link.connect();
     }
-  }
-
-  get #protocol(): number {
-    return this.#membership === undefined ? FIXED_MEMBERS_PROTOCOL : PROTOCOL;
   }
 
   #onChange(peer: NodeId): void {
@@ -250,7 +258,7 @@ export class TcpNetwork implements Network {
     socket.on('close', () => {
       if (from === undefined || this.#inbound.get(from) !== socket) return;
       this.#inbound.delete(from);
-      this.#older.delete(from);
+      this.#releases.delete(from);
       this.#onChange(from);
     });
   }
@@ -291,9 +299,8 @@ export class TcpNetwork implements Network {
     }
     if (reason === undefined) {
       this.#refusals.forget(who);
-      if (peer === undefined) return undefined;
-      if (hello?.newest === FIXED_MEMBERS_PROTOCOL) this.#older.add(peer.id);
-      else this.#older.delete(peer.id);
+      if (peer === undefined || hello === undefined) return undefined;
+      this.#releases.set(peer.id, hello.newest);
       return peer.id;
     }
     this.#refuse(socket, who, reason);
@@ -329,10 +336,14 @@ export class TcpNetwork implements Network {
     return true;
   }
 
-  #joinRequestProblem({ clusterId }: JoinRequest): string | undefined {
+  #joinRequestProblem({ clusterId, release }: ReceivedJoinRequest): string | undefined {
     const { self, clusterId: own } = this.#options;
     if (clusterId !== own) return `node ${self} belongs to another cluster, "${own}"`;
-    const [older] = this.#older;
+    // Another member may be raising the cluster version to this node's release right now.
+    if (release < RELEASE_VERSION) {
+      return `the new node runs version ${release}, but node ${self} runs version ${RELEASE_VERSION}: upgrade the new node`;
+    }
+    const [older] = [...this.#releases].find(([, its]) => its < SINCE.membershipChanges) ?? [];
     if (older === undefined) return undefined;
     return `node ${older} runs a version that does not support membership changes: upgrade it first`;
   }
@@ -366,7 +377,7 @@ export class TcpNetwork implements Network {
       const isStruckOff = (id: number): boolean =>
         id < (this.#membership?.nextId ?? 0) && !members.some((member) => member === id);
       return helloProblem(hello, {
-        protocol: this.#protocol,
+        protocol: this.#clusterVersion,
         self,
         clusterId,
         members,
