@@ -3,7 +3,7 @@
  * and functions must not keep it. All methods are synchronous. One that has to wait, for example for sequence values,
  * throws an `EvaluationWait`, and the executor evaluates the expression again.
  *
- * The members that need catalog descriptors are added by sql/catalog/evaluation-types.ts. No built-in function uses them.
+ * The members that need catalog descriptors are added by sql/algebra/evaluation-types.ts. No built-in function uses them.
  */
 import type { Span } from '../../src/base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';

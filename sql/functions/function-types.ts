@@ -62,7 +62,7 @@ export interface Signature {
   readonly volatility: Volatility;
 }
 
-/** A user-defined function. sql/catalog/evaluation-types.ts adds the rest of its descriptor. */
+/** A user-defined function. sql/algebra/evaluation-types.ts adds the rest of its descriptor. */
 export interface CalledRoutine {
   readonly volatility: Volatility;
 }

@@ -15,7 +15,7 @@ import type { Variables } from '../binder/variables.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
-import type { RoutineCall } from '../catalog/routines/routines.ts';
+import type { RoutineCall } from '../algebra/routine-call.ts';
 import { embeddedConfigurationLookup } from '../catalog/types/search-objects.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { checkerOf, contextOf } from '../compile/row-expressions.ts';
@@ -24,7 +24,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluatingWhile } from '../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
 import type { Batch, Operator } from '../exec/operator.ts';
-import type { RoutineContext } from '../catalog/evaluation-types.ts';
+import type { RoutineContext } from '../algebra/evaluation-types.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { parseStatements } from '../parser/parse.ts';
 import type {

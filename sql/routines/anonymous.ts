@@ -1,5 +1,6 @@
 /** Runs a DO block as the call of an anonymous procedure that is not in the catalog. */
-import type { RoutineCall, RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { RoutineCall } from '../algebra/routine-call.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { ROUTINE_DEFAULTS } from '../catalog/routines/routines.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -3,7 +3,7 @@
  * evaluation, so the aggregate can wait or yield between rows.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import type { BoundUserAggregate } from '../catalog/routines/derived-routines.ts';
+import type { BoundUserAggregate } from '../algebra/routine-call.ts';
 import type { Compiled } from '../compile/frame.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import { compileIn, frameOf } from '../compile/row-expressions.ts';

@@ -9,7 +9,7 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
-import type { RoutineCall } from '../catalog/routines/routines.ts';
+import type { RoutineCall } from '../algebra/routine-call.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';

@@ -1,6 +1,7 @@
 /** The cache of compiled routines. Each routine is compiled once, and its program lives as long as its descriptor. */
 import { must } from '../../src/base/assert.ts';
-import type { RoutineCall, RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { RoutineCall } from '../algebra/routine-call.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { isInput } from '../catalog/routines/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Datum } from '../types/datum.ts';

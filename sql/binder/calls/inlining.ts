@@ -11,7 +11,8 @@ import {
   mayWait,
   someScalar,
 } from '../../algebra/walk.ts';
-import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { isInput, labelOf, resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import type { RowStatement } from '../../parser/ast/ast-change.ts';

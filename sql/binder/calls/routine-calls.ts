@@ -8,11 +8,8 @@ import type { SetCallRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { hasSubquery } from '../../algebra/walk.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
-import type {
-  RoutineCall,
-  RoutineDescriptor,
-  RoutineParameter,
-} from '../../catalog/routines/routines.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
 import { isInput, isOutput, isTriggerFunction } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -4,11 +4,8 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import { currentType } from '../../catalog/types/row-types.ts';
-import type {
-  RoutineCall,
-  RoutineDescriptor,
-  RoutineParameter,
-} from '../../catalog/routines/routines.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
 import { isInput, isOutput, isPolymorphic } from '../../catalog/routines/routines.ts';
 import { SqlError, datatypeMismatch } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

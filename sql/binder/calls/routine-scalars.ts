@@ -1,6 +1,6 @@
 /** Builds the scalar expression for a call of a user-defined routine from arguments that are already bound. */
 import type { Scalar } from '../../algebra/scalar.ts';
-import type { RoutineCall } from '../../catalog/routines/routines.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { ResolvedSetFunction, ScalarImpl } from '../../functions/function-types.ts';
 import type { BindContext } from '../bind-context.ts';
 import { isVolatile, someScalar } from '../../algebra/walk.ts';

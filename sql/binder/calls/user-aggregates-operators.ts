@@ -6,9 +6,10 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { isVolatile } from '../../algebra/walk.ts';
-import type { Callee, BoundUserAggregate } from '../../catalog/routines/derived-routines.ts';
+import type { Callee } from '../../catalog/routines/derived-routines.ts';
+import type { BoundUserAggregate, RoutineCall } from '../../algebra/routine-call.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
-import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError, undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';

@@ -3,7 +3,6 @@
  * routine without a body, so names, overloading, ownership and dependencies work as they do for functions. A cast has
  * its source and target types as parameters (see `CAST_NAME`).
  */
-import type { Scalar } from '../../algebra/scalar.ts';
 import type { CastContext } from '../../types/casts/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 
@@ -31,19 +30,6 @@ export interface Derivation {
   readonly operator?: Callee | undefined;
   /** A cast without a function (`by`) converts through the value's text form. */
   readonly cast?: { readonly context: CastContext; readonly by?: Callee | undefined } | undefined;
-}
-
-/**
- * A user-defined aggregate, bound for one call site. In its expressions the first parameter is the state, and the
- * others are the arguments.
- */
-export interface BoundUserAggregate {
-  /** The initial state. If undefined, the state starts as NULL, or as the first input value if `isStrict` is set. */
-  readonly initial: Scalar | undefined;
-  readonly step: Scalar;
-  /** If true, rows with a NULL argument are skipped, and a state that has become NULL stays NULL. */
-  readonly isStrict: boolean;
-  readonly final: Scalar;
 }
 
 /** Returns the ids of the user-defined functions that an aggregate, operator or cast calls. */

@@ -15,7 +15,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import type { ConstraintTiming, PolicyCondition, ViewUse } from '../descriptors.ts';
 import type { Owned } from '../roles/role-privileges.ts';
-import type { Derivation, BoundUserAggregate } from './derived-routines.ts';
+import type { Derivation } from './derived-routines.ts';
 
 export interface RoutineParameter {
   readonly name?: string | undefined;
@@ -112,23 +112,6 @@ export interface TriggerDescriptor {
     { readonly oid: number; readonly timing?: ConstraintTiming | undefined } | undefined;
   readonly comment?: string | undefined;
   readonly constraintComment?: string | undefined;
-}
-
-/** A routine as it is called at one call site, with its polymorphic types resolved. */
-export interface RoutineCall {
-  readonly routine: RoutineDescriptor;
-  /** The resolved types of all parameters. */
-  readonly types: readonly SqlType[];
-  /** The type of the result, or of each row for a set-returning function. */
-  readonly result: SqlType;
-  /** Set for a user-defined aggregate. The call's only argument is then the collected input of the group. */
-  readonly folding?: BoundUserAggregate;
-  /**
-   * True if the function is immutable and its arguments are the same for all rows, so a statement calls it only once.
-   */
-  readonly isInvariant?: boolean;
-  /** True if the call is part of a policy. It then reads current data even during a historical read. */
-  readonly isInPolicy?: boolean;
 }
 
 export function resolvedBodyOf({ resolved, body }: RoutineDescriptor): ResolvedBody | undefined {

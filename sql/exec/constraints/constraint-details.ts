@@ -4,7 +4,7 @@
  * wherever the error goes: to the client, to a PL/pgSQL handler, or into another error.
  */
 import { must } from '../../../src/base/assert.ts';
-import type { PrivilegeContext } from '../../catalog/evaluation-types.ts';
+import type { PrivilegeContext } from '../../algebra/evaluation-types.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';
 import { deparseIndexColumn } from '../../catalog/tables/index-parts.ts';

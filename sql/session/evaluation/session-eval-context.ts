@@ -47,7 +47,7 @@ import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
-import type { RoutineCall } from '../../catalog/routines/routines.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';

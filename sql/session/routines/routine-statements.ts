@@ -6,7 +6,8 @@ import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts'
 import { bindProcedureCall } from '../../binder/calls/routine-calls.ts';
 import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { Scope } from '../../binder/scope.ts';
-import type { RoutineCall, RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { isPolymorphic, resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { compileIn, frameOf } from '../../compile/row-expressions.ts';

@@ -3,8 +3,9 @@
  * descriptors, but its context and its resolved calls serve built-in and user-defined functions alike.
  */
 import type { Datum } from '../types/datum.ts';
-import type { RolePrivileges } from './roles/role-privileges.ts';
-import type { RoutineCall, RoutineDescriptor } from './routines/routines.ts';
+import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
+import type { RoutineCall } from './routine-call.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 
 export interface RoutineContext {
   /** Calls a user-defined function. A set-returning function returns its rows as an array. */

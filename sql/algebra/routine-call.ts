@@ -1,0 +1,34 @@
+/** The binding of a call to a user-defined function, procedure or aggregate. */
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import type { Scalar } from './scalar.ts';
+
+/** A routine as it is called at one call site, with its polymorphic types resolved. */
+export interface RoutineCall {
+  readonly routine: RoutineDescriptor;
+  /** The resolved types of all parameters. */
+  readonly types: readonly SqlType[];
+  /** The type of the result, or of each row for a set-returning function. */
+  readonly result: SqlType;
+  /** Set for a user-defined aggregate. The call's only argument is then the collected input of the group. */
+  readonly folding?: BoundUserAggregate;
+  /**
+   * True if the function is immutable and its arguments are the same for all rows, so a statement calls it only once.
+   */
+  readonly isInvariant?: boolean;
+  /** True if the call is part of a policy. It then reads current data even during a historical read. */
+  readonly isInPolicy?: boolean;
+}
+
+/**
+ * A user-defined aggregate, bound for one call site. In its expressions the first parameter is the state, and the
+ * others are the arguments.
+ */
+export interface BoundUserAggregate {
+  /** The initial state. If undefined, the state starts as NULL, or as the first input value if `isStrict` is set. */
+  readonly initial: Scalar | undefined;
+  readonly step: Scalar;
+  /** If true, rows with a NULL argument are skipped, and a state that has become NULL stays NULL. */
+  readonly isStrict: boolean;
+  readonly final: Scalar;
+}
