@@ -3,7 +3,7 @@
  * branch row) and when one hot row passes from waiter to waiter. Messages and waiting time are not measured.
  */
 import { bench, describe } from 'vitest';
-import { LockTable } from '../../cluster/leader/lock-table.ts';
+import { LockTable } from '../../cluster/leader/locks/lock-table.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';

@@ -42,10 +42,10 @@ import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts'
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
-import { areSpansUnchanged } from './revalidation.ts';
+import { areSpansUnchanged } from './reads/revalidation.ts';
 import { ClusterTxn } from './cluster-txn.ts';
-import { newRangeId, clearAutoSplitMarker } from './range-ids.ts';
-import { runAllAtLeader, runAtLeader } from './run-at-leader.ts';
+import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
+import { runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';

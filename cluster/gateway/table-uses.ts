@@ -6,9 +6,9 @@ import type { Key } from '../../src/base/span.ts';
 import { spanContains } from '../../src/base/span.ts';
 import { tableSpan } from '../../src/base/kv/keyspace.ts';
 import type { TableUse } from '../../src/base/kv/lock-queue.ts';
-import type { ReadSet } from './read-set.ts';
+import type { ReadSet } from './reads/read-set.ts';
 import type { TxnFences } from './txn-fences.ts';
-import type { WriteBuffer } from './write-buffer.ts';
+import type { WriteBuffer } from './writes/write-buffer.ts';
 
 export function usesOf(
   reads: ReadSet,

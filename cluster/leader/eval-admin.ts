@@ -16,7 +16,7 @@ import { TABLES_SPAN, isFenceKey } from '../../src/base/kv/keyspace.ts';
 import type { RangeReply, SplitRequest, TransferRequest } from '../protocol/requests.ts';
 import { fenceBefore } from '../replica/apply.ts';
 import { isMerging } from '../replica/merge-marks.ts';
-import { locksForSuccessor, locksRightOf } from './lock-transfer.ts';
+import { locksForSuccessor, locksRightOf } from './locks/lock-transfer.ts';
 import { moved } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -15,14 +15,14 @@ import { assert, must } from '../../src/base/assert.ts';
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { LockTable } from './lock-table.ts';
+import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';
-import { PendingWrites } from './pending-writes.ts';
-import type { PendingCommit } from './pending-writes.ts';
-import { LatestReadGuard } from './latest-read-guard.ts';
-import type { ReservationEnv } from './reservation-table.ts';
-import { ReservationTable } from './reservation-table.ts';
+import { PendingWrites } from './commit/pending-writes.ts';
+import type { PendingCommit } from './commit/pending-writes.ts';
+import { LatestReadGuard } from './reads/latest-read-guard.ts';
+import type { ReservationEnv } from './reservations/reservation-table.ts';
+import { ReservationTable } from './reservations/reservation-table.ts';
 
 export interface Proposal {
   readonly index: number;

@@ -22,7 +22,7 @@ import {
   canMergeFenceLocks,
   locksForMerge,
   installTransferredLocks,
-} from '../leader/lock-transfer.ts';
+} from '../leader/locks/lock-transfer.ts';
 import type { MergeStepCommand } from '../replica/command.ts';
 import type { LedRange } from './led-range.ts';
 

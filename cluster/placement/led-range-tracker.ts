@@ -11,7 +11,7 @@ import type { Key } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { newRangeId, clearAutoSplitMarker } from '../gateway/range-ids.ts';
+import { newRangeId, clearAutoSplitMarker } from '../gateway/routing/range-ids.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';

@@ -16,7 +16,7 @@ import type {
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
-import { autoSplitMarkerKey, clearAutoSplitMarker } from '../gateway/range-ids.ts';
+import { autoSplitMarkerKey, clearAutoSplitMarker } from '../gateway/routing/range-ids.ts';
 import type { RangeChanges } from '../membership/range-changes.ts';
 import type { MembershipAdmin } from '../membership/membership-admin.ts';
 import type { Distances } from '../transport/distances.ts';

@@ -14,8 +14,8 @@ import { TS_ZERO, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts
 import type { Env } from '../../src/base/env/env.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
-import type { Published } from '../leader/close-timestamp.ts';
-import { tryCloseTimestamp } from '../leader/close-timestamp.ts';
+import type { Published } from '../leader/reads/close-timestamp.ts';
+import { tryCloseTimestamp } from '../leader/reads/close-timestamp.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Announcement, Position } from '../protocol/bodies/heartbeats.ts';
 import { ClosedTimestampRegistry } from './closed-timestamp-registry.ts';

@@ -41,16 +41,21 @@ import { ChunkWrites, chunkSpan } from '../codec/write-chunk.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
 import { ignoreDamagedEntry } from '../engine/engine.ts';
 import { readEntries } from '../engine/read-entries.ts';
-import { BatchWriter, yieldToEventLoop } from './batch-writer.ts';
-import { CheckpointPacer } from './checkpoint-pace.ts';
-import { DeadSpans } from './dead-spans.ts';
-import { ExtentEngine } from './extent-engine.ts';
-import { GarbageLists } from './garbage-list.ts';
-import { HeadCache } from './head-cache.ts';
-import { isPoint, Memtable } from './memtable.ts';
-import { flushMemtable } from './mvcc-checkpoint.ts';
-import { collectStep } from './mvcc-gc.ts';
-import { clearEngineSpan, deleteEntries, localWrites, SpanInstallation } from './mvcc-install.ts';
+import { BatchWriter, yieldToEventLoop } from './maintenance/batch-writer.ts';
+import { CheckpointPacer } from './maintenance/checkpoint-pace.ts';
+import { DeadSpans } from './cache/dead-spans.ts';
+import { ExtentEngine } from './extents/extent-engine.ts';
+import { GarbageLists } from './maintenance/garbage-list.ts';
+import { HeadCache } from './cache/head-cache.ts';
+import { isPoint, Memtable } from './memtable/memtable.ts';
+import { flushMemtable } from './maintenance/mvcc-checkpoint.ts';
+import { collectStep } from './maintenance/mvcc-gc.ts';
+import {
+  clearEngineSpan,
+  deleteEntries,
+  localWrites,
+  SpanInstallation,
+} from './maintenance/mvcc-install.ts';
 import {
   decodeHead,
   decodeTimestamp,
@@ -67,9 +72,9 @@ import {
   stagedSpan,
   stagedToEngine,
 } from './mvcc-key.ts';
-import { purgeStep } from './mvcc-purge.ts';
-import type { ScanLayers } from './mvcc-scan.ts';
-import { hasNewerHead, newerMem, newerOf, readHistory, scanLayers } from './mvcc-scan.ts';
+import { purgeStep } from './maintenance/mvcc-purge.ts';
+import type { ScanLayers } from './scan/mvcc-scan.ts';
+import { hasNewerHead, newerMem, newerOf, readHistory, scanLayers } from './scan/mvcc-scan.ts';
 import type {
   ApplyOptions,
   CollectCursor,
@@ -88,13 +93,13 @@ import type {
   VersionStream,
 } from './mvcc-types.ts';
 import type { Mvcc } from './mvcc.ts';
-import type { PageSources } from './packed-scan.ts';
-import { scanPacked } from './packed-scan.ts';
-import { PageLoader } from './page-loader.ts';
-import { RowPages } from './row-pages.ts';
-import type { MemVersion, VersionId } from './version-rows.ts';
-import { MergedVersionStream } from './version-stream.ts';
-import { WriterLock } from './writer-lock.ts';
+import type { PageSources } from './scan/packed-scan.ts';
+import { scanPacked } from './scan/packed-scan.ts';
+import { PageLoader } from './cache/page-loader.ts';
+import { RowPages } from './cache/row-pages.ts';
+import type { MemVersion, VersionId } from './memtable/version-rows.ts';
+import { MergedVersionStream } from './scan/version-stream.ts';
+import { WriterLock } from './maintenance/writer-lock.ts';
 
 /** Writers wait while the active memtable is this many times its nominal size. */
 const FULL_FACTOR = 1.25;

@@ -1,8 +1,8 @@
 /** Compares the lock table, including span locks, with a model of the locks granted to each transaction (TXN-6). */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Wait } from '../../cluster/leader/lock-table.ts';
-import { LockTable } from '../../cluster/leader/lock-table.ts';
+import type { Wait } from '../../cluster/leader/locks/lock-table.ts';
+import { LockTable } from '../../cluster/leader/locks/lock-table.ts';
 import {
   decodeTransferredLocks,
   encodeTransferredLocks,

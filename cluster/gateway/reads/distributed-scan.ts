@@ -14,7 +14,7 @@ import { intersectSpans } from '../../../src/base/span.ts';
 import type { Usage } from '../../../src/base/kv/meter.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
 import type { ScanPiece, ScanPieces } from '../../../src/base/kv/scan-programs.ts';
-import { meterStep } from '../metering.ts';
+import { meterStep } from '../routing/metering.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
 

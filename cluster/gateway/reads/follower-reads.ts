@@ -21,7 +21,7 @@ import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
-import { meterRequest } from '../metering.ts';
+import { meterRequest } from '../routing/metering.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {

@@ -22,7 +22,7 @@ import type { NextRead } from '../reservations/txn-reservations.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { WriteBuffer } from '../write-buffer.ts';
+import type { WriteBuffer } from '../writes/write-buffer.ts';
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;

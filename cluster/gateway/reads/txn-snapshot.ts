@@ -13,7 +13,7 @@ import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
-import { meterRound } from '../metering.ts';
+import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 
 /**

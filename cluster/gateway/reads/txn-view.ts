@@ -8,7 +8,7 @@ import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { KvCursor, KvReads, ScanOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
 import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
-import type { WriteBuffer } from '../write-buffer.ts';
+import type { WriteBuffer } from '../writes/write-buffer.ts';
 
 export type Found = readonly (Uint8Array | undefined)[];
 

@@ -16,7 +16,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult, SendOptions } from './range-router.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
-import { meterRequest, meterRound } from '../metering.ts';
+import { meterRequest, meterRound } from './metering.ts';
 import type { Span } from '../../../src/base/span.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';

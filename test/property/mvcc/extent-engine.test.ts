@@ -12,7 +12,7 @@ import { ChunkWrites, encodeChunk } from '../../../storage/codec/write-chunk.ts'
 import type { EngineCursor } from '../../../storage/engine/engine.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';
 import { readEntries } from '../../../storage/engine/read-entries.ts';
-import { ExtentEngine } from '../../../storage/mvcc/extent-engine.ts';
+import { ExtentEngine } from '../../../storage/mvcc/extents/extent-engine.ts';
 import { encodeHead, headKey } from '../../../storage/mvcc/mvcc-key.ts';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i + 10}` as Key);

@@ -10,7 +10,7 @@ import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { Vector } from '../../../sql/exec/vectors/vector.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
-import { RowPages } from '../../../storage/mvcc/row-pages.ts';
+import { RowPages } from '../../../storage/mvcc/cache/row-pages.ts';
 import { Setting } from '../../sim/setting.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';

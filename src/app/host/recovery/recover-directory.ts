@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { RANGE_ID_KEY } from '../../../../cluster/gateway/range-ids.ts';
+import { RANGE_ID_KEY } from '../../../../cluster/gateway/routing/range-ids.ts';
 import {
   MEMBERSHIP_KEY,
   decodeMembership,

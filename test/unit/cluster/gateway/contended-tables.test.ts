@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ContendedTables } from '../../../../cluster/gateway/contended-tables.ts';
+import { ContendedTables } from '../../../../cluster/gateway/programs/contended-tables.ts';
 
 describe('contended tables', () => {
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ReadSet } from '../../../../cluster/gateway/read-set.ts';
+import { ReadSet } from '../../../../cluster/gateway/reads/read-set.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { keyAfter, spanContains } from '../../../../src/base/span.ts';
 import { CATALOG_SPAN, indexPrefix } from '../../../../src/base/kv/keyspace.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { unchangedRows } from '../../../../cluster/gateway/unchanged-rows.ts';
+import { unchangedRows } from '../../../../cluster/gateway/writes/unchanged-rows.ts';
 import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
 import { allOf, cutParts, packRows, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key } from '../../../../src/base/span.ts';

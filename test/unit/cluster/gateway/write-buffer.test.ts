@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { WriteBuffer } from '../../../../cluster/gateway/write-buffer.ts';
+import { WriteBuffer } from '../../../../cluster/gateway/writes/write-buffer.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
 import { indexPrefix } from '../../../../src/base/kv/keyspace.ts';

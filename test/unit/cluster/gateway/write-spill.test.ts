@@ -1,7 +1,7 @@
 /** Tests transactions whose write buffer exceeds its memory limit and spills to disk. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { WriteBuffer } from '../../../../cluster/gateway/write-buffer.ts';
+import { WriteBuffer } from '../../../../cluster/gateway/writes/write-buffer.ts';
 import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
 import { ScratchError } from '../../../../src/base/scratch.ts';
 import type { Key, Span } from '../../../../src/base/span.ts';

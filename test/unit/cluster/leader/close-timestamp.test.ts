@@ -1,7 +1,7 @@
 /** TXN-19: tests when a leader may advance the closed timestamp of its range. */
 import { describe, expect, it } from 'vitest';
-import type { Published } from '../../../../cluster/leader/close-timestamp.ts';
-import { tryCloseTimestamp } from '../../../../cluster/leader/close-timestamp.ts';
+import type { Published } from '../../../../cluster/leader/reads/close-timestamp.ts';
+import { tryCloseTimestamp } from '../../../../cluster/leader/reads/close-timestamp.ts';
 import type { AttemptId, TxnId } from '../../../../src/base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';

@@ -1,6 +1,6 @@
 /** Tests the row lock table: waiter order, lock strengths, release and splits (TXN-6). */
 import { describe, expect, it } from 'vitest';
-import { LockTable } from '../../../../cluster/leader/lock-table.ts';
+import { LockTable } from '../../../../cluster/leader/locks/lock-table.ts';
 import type { TxnId } from '../../../../src/base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
 import { key } from '../../../../src/base/span.ts';

@@ -1,10 +1,10 @@
 /** Checks that the work of the reservation table stays proportional to its waiters (TXN-22). */
 import { expect, it, vi } from 'vitest';
-import { LockTable } from '../../../../cluster/leader/lock-table.ts';
-import type { Claim } from '../../../../cluster/leader/reservation-claims.ts';
-import { claimedKeys } from '../../../../cluster/leader/reservation-claims.ts';
-import type { ReservationEnv } from '../../../../cluster/leader/reservation-table.ts';
-import { ReservationTable } from '../../../../cluster/leader/reservation-table.ts';
+import { LockTable } from '../../../../cluster/leader/locks/lock-table.ts';
+import type { Claim } from '../../../../cluster/leader/reservations/reservation-claims.ts';
+import { claimedKeys } from '../../../../cluster/leader/reservations/reservation-claims.ts';
+import type { ReservationEnv } from '../../../../cluster/leader/reservations/reservation-table.ts';
+import { ReservationTable } from '../../../../cluster/leader/reservations/reservation-table.ts';
 import { Counters } from '../../../../src/base/counters.ts';
 import type { TxnId } from '../../../../src/base/ids.ts';
 import { key } from '../../../../src/base/span.ts';

@@ -1,7 +1,7 @@
 /** CLOCK-5: tests when a node may assume that it leads every range. */
 import { describe, expect, it } from 'vitest';
 import { LeaderState } from '../../../../cluster/leader/leader-state.ts';
-import type { ReservationEnv } from '../../../../cluster/leader/reservation-table.ts';
+import type { ReservationEnv } from '../../../../cluster/leader/reservations/reservation-table.ts';
 import { leadsEverything } from '../../../../cluster/store/sole-leader.ts';
 import type { Span } from '../../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';

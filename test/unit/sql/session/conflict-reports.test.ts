@@ -1,6 +1,6 @@
 /** Checks what a 40001 says, and what `pg_stat_conflicts` counts, on a cluster of three nodes. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { ReadSet } from '../../../../cluster/gateway/read-set.ts';
+import { ReadSet } from '../../../../cluster/gateway/reads/read-set.ts';
 import { ConflictStats } from '../../../../sql/session/stats/conflict-stats.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';

@@ -1,7 +1,7 @@
 /** Tests how a checkpoint spreads its work over time. */
 import { describe, expect, it } from 'vitest';
 import type { Scheduler } from '../../../../src/base/env/env.ts';
-import { CheckpointPacer } from '../../../../storage/mvcc/checkpoint-pace.ts';
+import { CheckpointPacer } from '../../../../storage/mvcc/maintenance/checkpoint-pace.ts';
 
 function sleeper(): { readonly scheduler: Scheduler; readonly slept: () => number } {
   let sleptMs = 0;

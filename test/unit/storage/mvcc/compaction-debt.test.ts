@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Key } from '../../../../src/base/span.ts';
 import { indexPrefix, tableSpan } from '../../../../src/base/kv/keyspace.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
-import { CompactionDebt } from '../../../../storage/mvcc/compaction-debt.ts';
+import { CompactionDebt } from '../../../../storage/mvcc/maintenance/compaction-debt.ts';
 import { headKey, historyPrefix } from '../../../../storage/mvcc/mvcc-key.ts';
 
 const MIB = 2 ** 20;

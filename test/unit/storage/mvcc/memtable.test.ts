@@ -6,8 +6,8 @@ import { KEY_MAX, KEY_MIN, keyAfter, pointSpan } from '../../../../src/base/span
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../../src/base/timestamp.ts';
 import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
-import type { TableCursor } from '../../../../storage/mvcc/entry-blocks.ts';
-import { isPoint, Memtable } from '../../../../storage/mvcc/memtable.ts';
+import type { TableCursor } from '../../../../storage/mvcc/memtable/entry-blocks.ts';
+import { isPoint, Memtable } from '../../../../storage/mvcc/memtable/memtable.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 

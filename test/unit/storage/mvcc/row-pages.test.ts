@@ -4,12 +4,12 @@ import { packRows, unpacked } from '../../../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
-import { ExtentEngine } from '../../../../storage/mvcc/extent-engine.ts';
+import { ExtentEngine } from '../../../../storage/mvcc/extents/extent-engine.ts';
 import { bulkSizes } from '../../../../src/base/bulk-sizes.ts';
 import type { MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
-import { scanPacked } from '../../../../storage/mvcc/packed-scan.ts';
-import { RowPages } from '../../../../storage/mvcc/row-pages.ts';
+import { scanPacked } from '../../../../storage/mvcc/scan/packed-scan.ts';
+import { RowPages } from '../../../../storage/mvcc/cache/row-pages.ts';
 
 const ts = (value: number): Timestamp => value as Timestamp;
 const key = (i: number): Key => `k${String(i).padStart(4, '0')}` as Key;

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import type { AttemptId } from '../../../../src/base/ids.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { TS_MAX } from '../../../../src/base/timestamp.ts';
-import type { VersionId } from '../../../../storage/mvcc/version-rows.ts';
-import { NO_ROW, RowVersion, VersionRows } from '../../../../storage/mvcc/version-rows.ts';
+import type { VersionId } from '../../../../storage/mvcc/memtable/version-rows.ts';
+import { NO_ROW, RowVersion, VersionRows } from '../../../../storage/mvcc/memtable/version-rows.ts';
 
 const attemptIds = fc
   .uint8Array({ minLength: 13, maxLength: 13 })

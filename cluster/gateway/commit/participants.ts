@@ -1,0 +1,177 @@
+/**
+ * Determines the participants of a commit: groups a transaction's reads, writes and locks by range, and builds the
+ * prepare request for each range.
+ */
+import type { TxnId } from '../../../src/base/ids.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { NewFence, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { filteredWithin } from '../../../src/base/kv/read-filter.ts';
+import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import { excludes } from '../../../src/base/kv/lock-strength.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { DeferredProgram, PrepareRequest, Unrouted, Write } from '../../protocol/requests.ts';
+import type { Grants } from '../locks/grants.ts';
+import type { ReadSet } from '../reads/read-set.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+import type { WriteBuffer } from '../writes/write-buffer.ts';
+import type { Meter } from '../../../src/base/kv/meter.ts';
+
+export interface CommitInput {
+  readonly txnId: TxnId;
+  readonly readTs: Timestamp;
+  readonly meter?: Meter | undefined;
+  readonly reads: ReadSet;
+  readonly writes: WriteBuffer;
+  /** Row programs that run as part of the commit (TXN-17). Allowed only if the commit has a single participant. */
+  readonly deferred: readonly DeferredProgram[];
+  /** The transaction's row locks. A lock that conflicts with FOR SHARE counts as a write in the prepare record. */
+  readonly locks: ReadonlyMap<Key, LockStrength>;
+  readonly grants: Grants;
+  /** The new schema versions that the transaction writes. */
+  readonly fenceWrites: readonly NewFence[];
+  /**
+   * Called when a one-phase commit has released the transaction's locks in a range, which then needs no release
+   * request.
+   */
+  readonly onReleased: (rangeId: number) => void;
+  /** Called when a two-phase attempt was refused. The promise resolves when its prepare records are gone. */
+  readonly onAborting: (aborting: Promise<void>) => void;
+  /** The schema versions with which the writes were planned, except for the tables in `fenceWrites`. */
+  readonly planned: readonly TableFence[];
+}
+
+/** The part of a transaction that falls into one range. */
+export interface Participant {
+  readonly descriptor: RangeDescriptor;
+  readonly reads: Span[];
+  writes: Write[];
+  readonly deferred: DeferredProgram[];
+  readonly lockedKeys: Key[];
+  readonly fences: number[];
+  readonly planned: TableFence[];
+  readonly fenceWrites: NewFence[];
+  stagedParts: number;
+}
+
+/**
+ * Returns the participants in key order. A span whose range the router does not know becomes a separate participant,
+ * with the id of a neighboring range.
+ */
+export function participantsOf(router: RangeRouter, input: CommitInput): Participant[] {
+  const participants: Participant[] = [];
+  const byStart = new Map<Key, Participant>();
+  const at = (descriptor: RangeDescriptor): Participant => {
+    // Most transactions have one participant, so the first one bypasses the map.
+    const first = participants[0];
+    if (first?.descriptor === descriptor) return first;
+    let participant = first === undefined ? undefined : byStart.get(descriptor.start);
+    if (participant === undefined) {
+      participant = newParticipant(descriptor);
+      if (first !== undefined) byStart.set(descriptor.start, participant);
+      participants.push(participant);
+    }
+    return participant;
+  };
+  if (input.writes.isLarge) {
+    for (const descriptor of router.covering({ start: KEY_MIN, end: KEY_MAX })) {
+      if (input.writes.touches(descriptor)) at(descriptor);
+    }
+  } else {
+    let last: Participant | undefined;
+    for (const write of input.writes.list()) {
+      if (last === undefined || !spanContains(last.descriptor, write.key)) {
+        last = at(router.find(write.key));
+      }
+      last.writes.push(write);
+    }
+  }
+  for (const program of input.deferred) at(router.find(program.key)).deferred.push(program);
+  for (const span of input.reads.spans()) addRead(router.find(span.start), span);
+  for (const [key, strength] of input.locks) {
+    if (!excludes(strength, 'share')) continue;
+    const isWritten =
+      input.writes.get(key) !== undefined || input.deferred.some((program) => program.key === key);
+    if (!isWritten) at(router.find(key)).lockedKeys.push(key);
+  }
+  for (const fence of input.fenceWrites) {
+    for (const descriptor of router.covering(tableSpan(fence.tableId))) {
+      at(descriptor).fenceWrites.push(fence);
+    }
+  }
+  for (const { descriptor, fences, planned } of participants) {
+    for (const tableId of input.reads.tables) {
+      if (spansOverlap(tableSpan(tableId), descriptor)) fences.push(tableId);
+    }
+    for (const fence of input.planned) {
+      if (spansOverlap(tableSpan(fence.tableId), descriptor)) planned.push(fence);
+    }
+  }
+  return participants.length === 1
+    ? participants
+    : participants.sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
+
+  function addRead(first: RangeDescriptor, span: Span): void {
+    if (span.end <= first.end) {
+      at(first).reads.push(span);
+      return;
+    }
+    for (const descriptor of router.covering(span)) {
+      const part = filteredWithin(span, descriptor);
+      if (part !== undefined) at(descriptor).reads.push(part);
+    }
+  }
+}
+
+function newParticipant(descriptor: RangeDescriptor): Participant {
+  return {
+    descriptor,
+    reads: [],
+    writes: [],
+    deferred: [],
+    lockedKeys: [],
+    fences: [],
+    planned: [],
+    fenceWrites: [],
+    stagedParts: 0,
+  };
+}
+
+export function prepareOf(
+  input: CommitInput,
+  participant: Participant,
+  attempt: Pick<PrepareRequest, 'attemptId' | 'anchor' | 'onePhase' | 'participants' | 'span'>,
+): Unrouted<PrepareRequest> {
+  const { descriptor, reads, writes, deferred, fences, planned, fenceWrites } = participant;
+  const { lockedKeys, stagedParts } = participant;
+  return {
+    kind: 'prepare',
+    attemptId: attempt.attemptId,
+    anchor: attempt.anchor,
+    onePhase: attempt.onePhase,
+    participants: attempt.participants,
+    span: attempt.span,
+    txnId: input.txnId,
+    readTs: input.readTs,
+    reads,
+    fences,
+    planned,
+    writes,
+    deferred,
+    fenceWrites,
+    lockedKeys,
+    stagedParts,
+    grants: input.grants.of(descriptor),
+    isFirstSend: true,
+  };
+}
+
+export function firstKeyWritten(input: CommitInput, participant: Participant): Key {
+  const { writes, deferred, lockedKeys } = participant;
+  const first = writes[0]?.key ?? deferred[0]?.key ?? lockedKeys[0];
+  if (first !== undefined) return first;
+  for (const { key } of input.writes.iterate(participant.descriptor)) return key;
+  return participant.descriptor.start;
+}

@@ -1,0 +1,97 @@
+/**
+ * Interprets a leader's reply to a commit request, as a participant's vote or as the result of a one-phase commit.
+ *
+ * TXN-11: a request that may have been handled is neither resent nor treated as refused. Recovery determines its
+ * outcome before the client gets a reply.
+ */
+import type { AttemptId } from '../../../src/base/ids.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { CommittedReply } from '../../protocol/requests.ts';
+import type { SendResult } from '../routing/range-router.ts';
+import type { TxnServices } from '../txn-services.ts';
+
+export type Vote =
+  | { readonly kind: 'prepared'; readonly ts: Timestamp; readonly isPublished: boolean }
+  | CommittedReply
+  | {
+      readonly kind: 'refused';
+      readonly why: string;
+      readonly cause?: SchemaMismatch | undefined;
+      readonly isReadConflict?: boolean;
+      readonly changedKey?: Key | undefined;
+      readonly isBlocked?: boolean | undefined;
+    }
+  | { readonly kind: 'moved' }
+  /** The leader could not run the request's row programs. Nothing has happened. */
+  | { readonly kind: 'elsewhere' }
+  | { readonly kind: 'unavailable' }
+  | { readonly kind: 'unknown' };
+
+/**
+ * Converts the result of one send into a vote. Returns undefined if the request was certainly not handled, and so may
+ * be resent.
+ */
+export function voteOf(services: TxnServices, attempted: SendResult): Vote | undefined {
+  if (attempted.kind === 'unsent') return undefined;
+  if (attempted.kind === 'unknown') {
+    if (isBroken('TXN-8')) return { kind: 'prepared', ts: TS_ZERO, isPublished: true };
+    return isBroken('TXN-11') ? { kind: 'refused', why: REASONS.conflict } : { kind: 'unknown' };
+  }
+  const { reply } = attempted;
+  switch (reply.kind) {
+    case 'notLeader':
+    case 'unavailable':
+      return undefined;
+    case 'prepared':
+    case 'committed':
+      return reply;
+    case 'schemaMismatch': {
+      const cause = new SchemaMismatch(reply.tableId, reply.foundVersion);
+      return { kind: 'refused', why: cause.message, cause };
+    }
+    case 'aborted':
+      return { kind: 'refused', why: 'the transaction was aborted by recovery' };
+    case 'refused':
+      if (reply.reason === 'elsewhere') return { kind: 'elsewhere' };
+      if (reply.reason !== 'moved') {
+        const { reason, changedKey, isBlocked } = reply;
+        const isReadConflict = reason === 'conflict';
+        return { kind: 'refused', why: REASONS[reason], isReadConflict, changedKey, isBlocked };
+      }
+      services.router.learn(reply.descriptors);
+      return { kind: 'moved' };
+    case 'moved':
+      services.router.learn(reply.descriptors);
+      return { kind: 'moved' };
+    default:
+      return { kind: 'unknown' };
+  }
+}
+
+const REASONS = {
+  conflict: 'another transaction changed data that this transaction read',
+  lockLost: 'a row lock was lost because the leader of its range changed',
+  unknown: 'the transaction is too old',
+  stagedLost: 'a range lost part of the staged writes of this large transaction',
+} as const;
+
+/**
+ * Determines an attempt's outcome through recovery. Returns the commit timestamp, or undefined if it was aborted.
+ * Throws `ambiguous` if the outcome cannot be determined.
+ */
+export async function learnOutcome(
+  { recovery }: TxnServices,
+  attemptId: AttemptId,
+  anchor: Key,
+): Promise<Timestamp | undefined> {
+  const outcome = await recovery.recover(attemptId, anchor);
+  if (outcome.kind === 'committed') return outcome.ts;
+  if (outcome.kind === 'aborted') return undefined;
+  reached('commit: the outcome was not known');
+  throw new KvError('ambiguous', 'the outcome of the commit is not known');
+}

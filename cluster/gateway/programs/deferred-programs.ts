@@ -1,0 +1,260 @@
+/**
+ * Deferred row programs (TXN-17). On a contended table, a single-row update is postponed and runs at the leader as part
+ * of the commit, so that its row is not locked across client round trips.
+ *
+ * When the statement arrives, the gateway neither locks the row nor fetches it from the leader. It predicts the result
+ * from its own replica: the row exists, it satisfies the conditions, and the program does not fail. The commit carries
+ * the program to the leader, where it must behave as predicted. Otherwise it is run as an ordinary statement. A later
+ * statement that accesses the same table first *flushes* the table's deferred programs, which runs them as ordinary
+ * statements.
+ *
+ * Updates of uncontended tables are not deferred, because some applications rely on an UPDATE blocking other writers.
+ * Commutative increments (escrow: O'Neil, TODS 1986) would also work across ranges, but for only one kind of statement.
+ *
+ * Locking any other row also flushes, so locks are requested in statement order. Inserting a new row needs no flush,
+ * because no other transaction waits for that row.
+ */
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type {
+  KvTxn,
+  LockOptions,
+  LockedRow,
+  RowProgram,
+  TableFence,
+} from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { ProgramTxn, notInProgram } from '../../../src/base/kv/program-txn.ts';
+import type { DeferredProgram } from '../../protocol/requests.ts';
+import type { TxnServices } from '../txn-services.ts';
+
+/**
+ * Limits on the number of deferred programs per transaction, and on the size of each. They keep the commit request
+ * small, and the leader's synchronous step short.
+ */
+const PROGRAMS_MAX = 32;
+const PROGRAM_BYTES_MAX = 4096;
+
+interface Deferred extends DeferredProgram {
+  /** The program's sequence number among the transaction's writes. */
+  readonly seq: number;
+  readonly program: RowProgram;
+}
+
+/** A deferred program that was flushed. `seq` is the transaction's write sequence number after the program ran. */
+interface Flushed {
+  readonly deferred: Deferred;
+  readonly seq: number;
+}
+
+/** A shared empty list that saves an allocation. It must never be modified. */
+const NONE: readonly Deferred[] = [];
+
+type Services = Pick<TxnServices, 'env' | 'router' | 'replicas' | 'contendedTables'>;
+
+export class DeferredPrograms {
+  readonly #services: Services;
+  #list = NONE;
+  #flushed: Flushed[] | undefined;
+  /** True during a flush, so that the programs' own reads and writes do not start another flush. */
+  #isFlushing = false;
+
+  constructor(services: Services) {
+    this.#services = services;
+  }
+
+  get isEmpty(): boolean {
+    return this.#list.length === 0;
+  }
+
+  /** The deferred programs in statement order. */
+  get list(): readonly DeferredProgram[] {
+    return this.#list;
+  }
+
+  /**
+   * Returns whether a deferred program on this table (on any table, for `'any'`) must be flushed before the next
+   * operation.
+   */
+  needsFlush(table: TableFence | 'any' | undefined): boolean {
+    if (this.#list.length === 0 || this.#isFlushing || table === undefined) return false;
+    return this.#list.some((each) => isOnTable(each, table));
+  }
+
+  /**
+   * Returns which keys have a row, and calls `ask` for those without a deferred program. A key with a deferred program
+   * counts as existing, because the transaction cannot commit otherwise.
+   */
+  haveRows(
+    keys: readonly Key[],
+    ask: (others: readonly Key[]) => MaybePromise<readonly boolean[]>,
+  ): MaybePromise<readonly boolean[]> {
+    const areKnown = keys.map((key) => this.#list.some((each) => each.key === key));
+    if (!areKnown.includes(true)) return ask(keys);
+    return thenMaybe(ask(keys.filter((_, i) => areKnown[i] === false)), (found) => {
+      let next = 0;
+      return areKnown.map((isKnown) => isKnown || found[next++] === true);
+    });
+  }
+
+  mayAdd({ tableId }: TableFence): boolean {
+    return this.#list.length < PROGRAMS_MAX && this.#services.contendedTables.isContended(tableId);
+  }
+
+  /**
+   * Defers the program as write number `seq`. Returns false if its result cannot be predicted. `isKnown` identifies
+   * rows that the transaction has already read or written, whose updates are never deferred.
+   */
+  tryAdd(program: RowProgram, seq: number, isKnown: (row: Key) => boolean): boolean {
+    const { router, replicas, env } = this.#services;
+    const bytes = program.encode();
+    if (bytes === undefined || bytes.length > PROGRAM_BYTES_MAX) return false;
+    const key = predict(program, (row) =>
+      isKnown(row) ? undefined : replicas.newestLocal(router.find(row).rangeId, row),
+    );
+    if (key === undefined) return false;
+    this.#list = [...this.#list, { key, seq, program, run: (txn) => program.run(txn), bytes }];
+    env.counters.changesDeferred++;
+    return true;
+  }
+
+  /**
+   * Drops the programs that were deferred after write number `seq`. A program that was deferred before that point and
+   * flushed after it becomes deferred again.
+   */
+  rollbackTo(seq: number): void {
+    if (this.#list.length === 0 && this.#flushed === undefined) return;
+    const undone = this.#flushed?.filter((each) => each.seq > seq) ?? [];
+    this.#flushed = this.#flushed?.filter((each) => each.seq <= seq);
+    const all = [...undone.map(({ deferred }) => deferred), ...this.#list];
+    this.#list = all.filter((each) => each.seq <= seq).sort((a, b) => a.seq - b.seq);
+  }
+
+  /**
+   * Runs the deferred programs of one table, or of all tables, as ordinary statements. If one fails, it and the later
+   * ones stay deferred. Rethrows lock errors, and throws `conflict` if a program does not behave as predicted. `seq`
+   * returns the sequence number of the transaction's newest write.
+   */
+  flush(txn: KvTxn, seq: () => number, table: TableFence | 'any' | undefined): MaybePromise<void> {
+    if (!this.needsFlush(table)) return undefined;
+    this.#isFlushing = true;
+    const end = (): void => {
+      this.#isFlushing = false;
+    };
+    try {
+      const flushing = this.#flush(txn, seq, table);
+      if (isPromise(flushing)) return flushing.finally(end);
+    } catch (error) {
+      end();
+      throw error;
+    }
+    end();
+    return undefined;
+  }
+
+  #flush(txn: KvTxn, seq: () => number, table: TableFence | 'any' | undefined): MaybePromise<void> {
+    const next = this.#list.find((each) => isOnTable(each, table));
+    if (next === undefined) return undefined;
+    const statement = new FlushTxn(txn);
+    return thenMaybe(next.program.run(statement), (isDone) => {
+      if (!isDone)
+        throw (
+          statement.error ??
+          new KvError('conflict', 'another transaction changed the row of a deferred statement')
+        );
+      this.#list = this.#list.filter((each) => each !== next);
+      (this.#flushed ??= []).push({ deferred: next, seq: seq() });
+      return this.#flush(txn, seq, table);
+    });
+  }
+}
+
+function isOnTable({ program }: Deferred, table: TableFence | 'any' | undefined): boolean {
+  return table === 'any' || program.table.tableId === table?.tableId;
+}
+
+/**
+ * Dry-runs the program on the value that `read` returns. Returns the key of its row if the program succeeds and writes
+ * that row, and otherwise undefined.
+ */
+function predict(program: RowProgram, read: (key: Key) => Uint8Array | undefined): Key | undefined {
+  const txn = new PredictionTxn(read);
+  return program.run(txn) === true && txn.isWritten ? txn.key : undefined;
+}
+
+/** A transaction that allows only what a deferrable program may do: lock its row and write it. */
+abstract class OneRowTxn extends ProgramTxn {
+  get(): undefined {
+    return notInProgram();
+  }
+
+  getMany(): [] {
+    return notInProgram();
+  }
+
+  delete(): void {
+    notInProgram();
+  }
+}
+
+/** The transaction for a dry run. It lets the program lock and write one existing row, and discards the write. */
+class PredictionTxn extends OneRowTxn implements KvTxn {
+  key: Key | undefined;
+  isWritten = false;
+  readonly #read: (key: Key) => Uint8Array | undefined;
+
+  constructor(read: (key: Key) => Uint8Array | undefined) {
+    super();
+    this.#read = read;
+  }
+
+  lock(keys: readonly Key[]): LockedRow[] {
+    const [key] = keys;
+    if (key === undefined || keys.length > 1 || this.key !== undefined) return notInProgram();
+    const value = this.#read(key);
+    if (value === undefined) return notInProgram();
+    this.key = key;
+    return [{ key, value }];
+  }
+
+  put(k: Key): void {
+    if (k !== this.key) notInProgram();
+    this.isWritten = true;
+  }
+}
+
+/**
+ * Passes a flushed program's calls on to the real transaction and remembers a lock error, because `RowProgram.run`
+ * reports a failure only as false.
+ */
+class FlushTxn extends OneRowTxn implements KvTxn {
+  error: KvError | undefined;
+  readonly #txn: KvTxn;
+
+  constructor(txn: KvTxn) {
+    super();
+    this.#txn = txn;
+  }
+
+  lock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    const failed = (error: unknown): never => {
+      if (error instanceof KvError && error.code !== 'schema_mismatch') this.error = error;
+      throw error;
+    };
+    try {
+      const locked = this.#txn.lock(keys, table, options);
+      return locked instanceof Promise ? locked.catch(failed) : locked;
+    } catch (error) {
+      return failed(error);
+    }
+  }
+
+  put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void> {
+    return this.#txn.put(k, value, table);
+  }
+}

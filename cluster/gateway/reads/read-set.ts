@@ -1,0 +1,277 @@
+/**
+ * The read set of a transaction: the key spans that it has read, including keys without a row, so that validation
+ * detects phantoms. Spans are kept in the order of reading, so that a restarted statement can drop its own reads.
+ * Existence checks (TXN-18) are stored among them as empty spans.
+ *
+ * Beyond `SPANS_MAX` spans, neighbors within one index are merged into covering spans. This can cause false conflicts in
+ * that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or sequence
+ * that the transaction has not read.
+ *
+ * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge removes them all.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import {
+  hasPrefix,
+  isExistenceCheck,
+  keyAfter,
+  existenceCheckOf,
+  spanContains,
+  spanCovers,
+} from '../../../src/base/span.ts';
+import { indexPrefixOf, tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+import type { FilteredRead, ReadFilter } from '../../../src/base/kv/read-filter.ts';
+import { filteredWithin } from '../../../src/base/kv/read-filter.ts';
+
+/**
+ * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
+ * conflict with writes between their keys.
+ */
+const SPANS_MAX = 5000;
+/**
+ * The number of existence checks above which they become ordinary reads of their rows, and are merged with the other
+ * spans.
+ */
+const EXISTENCE_CHECKS_MAX = 50_000;
+/** Up to this many spans, duplicate point reads are found by a linear search. Beyond that, a set is used. */
+const FEW_SPANS = 16;
+
+/** A span or an existence check, with the statement that read it first (`SessionTxn.beginStatement`). */
+interface Read extends Span {
+  readonly statement: object | undefined;
+  filter: ReadFilter | undefined;
+}
+
+export class ReadSet {
+  /** The statement that further reads are attributed to. */
+  statement: object | undefined;
+  #spans: Read[] = [];
+  /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
+  #mergeAbove = SPANS_MAX;
+  /** A point read for each key that has one. Created once there are more than `FEW_SPANS` spans. */
+  #points: Map<Key, Read> | undefined;
+  readonly #existenceChecks = new Set<Key>();
+  /**
+   * `#count` counts the recorded reads, and `#mergedAt` is its value at the last merge. Dropping back to a mark from
+   * before that merge has no effect.
+   */
+  #count = 0;
+  #mergedAt = 0;
+  readonly #tables: number[] = [];
+
+  /** The number of recorded reads, which serves as a mark for `dropSince`. */
+  get count(): number {
+    return this.#count;
+  }
+
+  get tables(): readonly number[] {
+    return this.#tables;
+  }
+
+  addTable(tableId: number): void {
+    if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
+  }
+
+  /**
+   * Adds a point read. A small read set keeps each filter with which a key was read. A larger one has the key only
+   * once, without a filter if the filters differ.
+   */
+  addPoint(key: Key, filter?: ReadFilter): void {
+    const known = this.#points?.get(key);
+    if (known !== undefined) {
+      if (known.filter !== filter) known.filter = undefined;
+      return;
+    }
+    if (this.#points === undefined) {
+      for (const read of this.#spans) {
+        if (read.start !== key || read.end.length !== key.length + 1) continue;
+        if (read.filter === undefined || read.filter === filter) return;
+      }
+    }
+    const read = { start: key, end: keyAfter(key), statement: this.statement, filter };
+    this.#points?.set(key, read);
+    this.#add(read);
+  }
+
+  /**
+   * Adds point reads. If the read set is so large that they would be merged anyway, adds one covering span per index
+   * instead.
+   */
+  addPoints(keys: readonly Key[], filter?: ReadFilter): void {
+    if (this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS) {
+      for (const key of keys) this.addPoint(key, filter);
+      return;
+    }
+    const covers: { readonly prefix: Key; low: Key; high: Key }[] = [];
+    for (const key of keys) {
+      const cover = covers.find(({ prefix }) => hasPrefix(key, prefix));
+      if (cover === undefined) {
+        const prefix = indexPrefixOf(key);
+        if (prefix === undefined) this.addPoint(key);
+        else covers.push({ prefix, low: key, high: key });
+      } else if (key > cover.high) cover.high = key;
+      else if (key < cover.low) cover.low = key;
+    }
+    for (const { low, high } of covers) this.#push(low, keyAfter(high));
+  }
+
+  /**
+   * Adds an existence check for each key that has a row, and a point read for each key that has none. Returns `rows`
+   * unchanged.
+   */
+  addExistenceChecks<T>(keys: readonly Key[], rows: readonly (T | undefined)[]): typeof rows {
+    for (const [i, key] of keys.entries()) {
+      if (rows[i] === undefined) this.addPoint(key);
+      else if (!this.#existenceChecks.has(key)) {
+        this.#existenceChecks.add(key);
+        const { start, end } = existenceCheckOf(key);
+        this.#push(start, end);
+      }
+    }
+    return rows;
+  }
+
+  addSpan(span: Span, filter?: ReadFilter): void {
+    if (span.start >= span.end) return;
+    const last = this.#spans.at(-1);
+    // A scan's next batch starts where the previous one ended, so extend that span.
+    const { statement } = this;
+    const isNext = last?.end === span.start && last.statement === statement;
+    if (isNext && last.filter === filter && isRange(last)) {
+      this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end, statement, filter };
+      return;
+    }
+    this.#add({ start: span.start, end: span.end, statement, filter });
+  }
+
+  /** Makes the reads after the mark `count` depend on their whole spans. */
+  dropFiltersSince(count: number): void {
+    const from = Math.max(0, this.#spans.length - (this.#count - count));
+    for (const read of this.#spans.slice(from)) read.filter = undefined;
+  }
+
+  /**
+   * Drops the reads recorded after the mark `count`, or only those inside `within`. Does nothing if spans were merged
+   * after the mark. That is safe, because extra reads can only cause false conflicts.
+   */
+  dropSince(count: number, within?: Span): void {
+    if (count < this.#mergedAt) return;
+    const keep = this.#spans.length - (this.#count - count);
+    this.#count = count;
+    for (const span of this.#spans.splice(Math.max(0, keep))) {
+      if (within === undefined || spanCovers(within, span)) {
+        (isExistenceCheck(span) ? this.#existenceChecks : this.#points)?.delete(span.start);
+      } else {
+        this.#spans.push(span);
+        this.#count++;
+      }
+    }
+  }
+
+  has(key: Key): boolean {
+    return this.#spans.some((span) => spanContains(span, key));
+  }
+
+  /** Returns the error for a conflict at `key`, which names the first statement that read it. */
+  conflictAt(key: Key | undefined): ReadConflict {
+    if (key === undefined) {
+      const tableIds = new Set(this.#spans.flatMap(({ start }) => tableIdOf(start) ?? []));
+      return new ReadConflict(undefined, undefined, undefined, [...tableIds]);
+    }
+    // A read with a filter may be unaffected by the change, so one without a filter is the more likely cause.
+    const read =
+      this.#spans.find((span) => span.filter === undefined && spanContains(span, key)) ??
+      this.#spans.find((span) => spanContains(span, key)) ??
+      this.#spans.find(({ start }) => start === key);
+    return new ReadConflict(key, read?.statement, read);
+  }
+
+  spans(): readonly FilteredRead[] {
+    return this.#spans;
+  }
+
+  within(span: Span): FilteredRead[] {
+    const found: FilteredRead[] = [];
+    for (const each of this.#spans) {
+      const part = filteredWithin(each, span);
+      if (part !== undefined) found.push(part);
+    }
+    return found;
+  }
+
+  #push(start: Key, end: Key): void {
+    this.#add({ start, end, statement: this.statement, filter: undefined });
+  }
+
+  #add(read: Read): void {
+    this.#spans.push(read);
+    this.#count++;
+    if (this.#spans.length > FEW_SPANS && this.#points === undefined) {
+      const points = this.#spans.filter((span) => span.end === keyAfter(span.start));
+      this.#points = new Map(points.map((span) => [span.start, span]));
+    }
+    const checks = this.#existenceChecks.size;
+    if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX)
+      this.#merge();
+  }
+
+  #merge(): void {
+    for (const read of this.#spans) read.filter = undefined;
+    const keepsChecks = this.#existenceChecks.size <= EXISTENCE_CHECKS_MAX;
+    const checks = keepsChecks ? this.#spans.filter(isExistenceCheck) : [];
+    const spans = keepsChecks
+      ? this.#spans.filter((span) => !isExistenceCheck(span))
+      : this.#spans.map((span) =>
+          isExistenceCheck(span) ? { ...span, end: keyAfter(span.start) } : span,
+        );
+    const merged = coarsened(spans, SPANS_MAX / 2);
+    this.#spans = [...merged, ...checks];
+    this.#mergeAbove = Math.max(SPANS_MAX, 2 * merged.length);
+    this.#points?.clear();
+    if (!keepsChecks) this.#existenceChecks.clear();
+    this.#mergedAt = this.#count;
+  }
+}
+
+/** Returns whether a read is a scanned span, and neither a point read nor an existence check. */
+function isRange(read: Span): boolean {
+  return !isExistenceCheck(read) && read.end !== keyAfter(read.start);
+}
+
+/**
+ * Reduces the reads to about `target` spans. Overlapping spans are joined first, which loses no precision. Then the
+ * index with the most spans has its neighbors joined in pairs, until the target is reached or no index has two spans.
+ */
+function coarsened(reads: Read[], target: number): Read[] {
+  const exact: Read[] = [];
+  const byIndex = new Map<Key, Read[]>();
+  for (const read of reads.sort((a, b) => (a.start < b.start ? -1 : 1))) {
+    // A read of a whole table starts before its first index, and has no index prefix.
+    const index = indexPrefixOf(read.start) || undefined;
+    const list = index === undefined ? exact : (byIndex.get(index) ?? []);
+    if (index !== undefined) byIndex.set(index, list);
+    const last = list.at(-1);
+    if (last !== undefined && read.start <= last.end) list[list.length - 1] = joined(last, read);
+    else list.push(read);
+  }
+  const indexes = [...byIndex.values()];
+  // The spans that cannot be merged do not count, or many catalog reads would make every index as coarse as possible.
+  let count = indexes.reduce((sum, list) => sum + list.length, 0);
+  while (count > target) {
+    const most = indexes.reduce((length, list) => Math.max(length, list.length), 0);
+    if (most < 2) break;
+    for (const [i, list] of indexes.entries()) {
+      if (2 * list.length <= most || count <= target) continue;
+      const pairs = list.flatMap((read, at) => (at % 2 === 1 ? [] : joined(read, list[at + 1])));
+      count -= list.length - pairs.length;
+      indexes[i] = pairs;
+    }
+  }
+  return [...exact, ...indexes.flat()];
+}
+
+/** Returns a span that covers both reads. `second` must not start before `first`. */
+function joined(first: Read, second: Read | undefined): Read {
+  if (second === undefined || second.end <= first.end) return first;
+  return { start: first.start, end: second.end, statement: first.statement, filter: undefined };
+}

@@ -1,0 +1,65 @@
+/**
+ * Allocates range ids from a counter row in the system span. An automatic split also writes a marker row for the new
+ * range. Only a range with this marker may be merged into its left neighbor, so manual splits are never undone. The
+ * marker can be keyed by range id because a range's start key never changes.
+ */
+import type { Key } from '../../../src/base/span.ts';
+import { SYSTEM_SPAN, encodeId } from '../../../src/base/kv/keyspace.ts';
+import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+
+type Transactions = Pick<KvClient, 'begin'>;
+
+/** The key of the row that stores the next range id, as decimal text. */
+export const RANGE_ID_KEY = `${SYSTEM_SPAN.start}next-range` as Key;
+const TXN_BYTES = 1 << 20;
+const LOCK = { strength: 'update', wait: 'block', timeoutMs: 5000 } as const;
+const MARK = Uint8Array.of(1);
+
+/** Returns the key of the marker row that exists if the range was created by an automatic split. */
+export function autoSplitMarkerKey(range: number): Key {
+  return `${SYSTEM_SPAN.start}automatic/${encodeId(range)}` as Key;
+}
+
+export function newRangeId(
+  kv: Transactions,
+  { isAutomatic, signal }: { readonly isAutomatic: boolean; readonly signal: AbortSignal },
+): Promise<number> {
+  return inTransaction(kv, signal, async (txn) => {
+    const [row] = await txn.lock([RANGE_ID_KEY], undefined, LOCK);
+    const next = row?.value === undefined ? 2 : Number(Buffer.from(row.value).toString());
+    await txn.put(RANGE_ID_KEY, Buffer.from(String(next + 1)), undefined);
+    if (isAutomatic) await txn.put(autoSplitMarkerKey(next), MARK, undefined);
+    return next;
+  });
+}
+
+/**
+ * Deletes a range's automatic-split marker. Used when the range was merged away, when its split failed, or when a user
+ * splits at its start key.
+ */
+export function clearAutoSplitMarker(
+  kv: Transactions,
+  range: number,
+  signal: AbortSignal,
+): Promise<void> {
+  return inTransaction(kv, signal, async (txn) => {
+    const key = autoSplitMarkerKey(range);
+    const [row] = await txn.lock([key], undefined, LOCK);
+    if (row?.value !== undefined) await txn.delete(key, undefined);
+  });
+}
+
+async function inTransaction<T>(
+  kv: Transactions,
+  signal: AbortSignal,
+  work: (txn: SessionTxn) => Promise<T>,
+): Promise<T> {
+  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+  try {
+    const result = await work(txn);
+    await txn.commit();
+    return result;
+  } finally {
+    txn.rollback();
+  }
+}

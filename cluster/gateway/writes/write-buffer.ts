@@ -1,0 +1,385 @@
+/**
+ * Buffers a transaction's writes until it commits. Each write has a sequence number, so that ROLLBACK TO and statement
+ * restarts can drop the later ones. The structure resembles a small LSM tree:
+ *
+ * - Recent writes are in a sorted map.
+ * - A full map is frozen into a sorted *run* of packed pages, which live outside the JavaScript heap or in a scratch
+ *   file (write-run.ts). So a million small rows cost little more than their bytes.
+ * - Once the buffer is large, a write in ascending key order goes directly to an open run for its index, called a
+ *   *tail*. So rows that are loaded in key order are copied only once.
+ *
+ * The newest write of a key is in the map, or else in a tail, or else in the latest run that has the key. The caller
+ * limits the buffer's size (`sizeBytes`).
+ */
+import { assert, must } from '../../../src/base/assert.ts';
+import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import { unpacked } from '../../../src/base/packed-rows.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { hasPrefix, keyAfter } from '../../../src/base/span.ts';
+import { indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
+import {
+  SortedMap,
+  entryAt,
+  moveNext,
+  positionOf,
+} from '../../../src/base/collections/sorted-map.ts';
+import type { Write } from '../../protocol/requests.ts';
+import { KeyFilter, hashOf } from './key-filter.ts';
+import type { SpillOptions } from './page-store.ts';
+import { PageStore } from './page-store.ts';
+import type { WriteSource } from './write-merge.ts';
+import { mergedChunks, mergedWrites } from './write-merge.ts';
+import { RunSource, WriteRun } from './write-run.ts';
+
+/** The estimated memory overhead of an entry in the sorted map, in addition to its key and value. */
+const ENTRY_OVERHEAD_BYTES = 120;
+/** The maximum number of indexes that have a tail (an open run for writes in key order). */
+const TAILS_MAX = 8;
+/**
+ * This many initial runs are searched without consulting the buffer's Bloom filter. So a load in key order, which
+ * creates no more runs, never builds that filter.
+ */
+const UNFILTERED_RUNS = 1 + TAILS_MAX;
+/** The initial capacity of the buffer's Bloom filter, in keys. */
+const FILTER_KEYS = 1 << 20;
+
+interface Version {
+  readonly seq: number;
+  readonly value: Uint8Array | null;
+}
+
+interface Tail {
+  readonly prefix: Key;
+  readonly run: WriteRun;
+}
+
+export class WriteBuffer {
+  readonly #spill: SpillOptions;
+  #store: PageStore | undefined;
+  /** The recent writes. The versions of each key are ordered oldest first. */
+  #active = new SortedMap<readonly Version[]>();
+  #activeBytes = 0;
+  #activeCount = 0;
+  #tails: Tail[] = [];
+  /** The closed runs, oldest first. They are immutable. */
+  #runs: WriteRun[] = [];
+  #runBytes = 0;
+  /**
+   * A Bloom filter over the keys of all runs after the first `UNFILTERED_RUNS`, including keys that were rolled back. It
+   * lets the lookup of a new key skip those runs.
+   */
+  #packedKeys: KeyFilter | undefined;
+  #seq = 0;
+
+  constructor(room: SpillOptions) {
+    this.#spill = room;
+  }
+
+  /** Releases the scratch file. Neither this buffer nor its copies may be read afterwards. */
+  close(): void {
+    this.#store?.close();
+  }
+
+  /** The sequence number of the newest write, which serves as a mark for `rollbackTo`. */
+  get seq(): number {
+    return this.#seq;
+  }
+
+  /**
+   * Allocates a sequence number for an operation that is not buffered here but is ordered among the writes, such as a
+   * deferred program.
+   */
+  takeSeq(): number {
+    return ++this.#seq;
+  }
+
+  get isEmpty(): boolean {
+    return this.#activeCount === 0 && this.#runs.length === 0 && this.#tails.length === 0;
+  }
+
+  get sizeBytes(): number {
+    let bytes = this.#activeBytes + this.#runBytes;
+    for (const { run } of this.#tails) bytes += run.sizeBytes;
+    return bytes;
+  }
+
+  /** True if the writes are too large for one prepare request, and must be staged in parts. */
+  get isLarge(): boolean {
+    return (
+      this.#runs.length > 0 || this.#tails.length > 0 || this.#activeBytes > bulkSizes.partBytes
+    );
+  }
+
+  set(key: Key, value: Uint8Array | null): void {
+    const seq = ++this.#seq;
+    if (this.#store === undefined && this.isLarge) this.#freeze();
+    if (this.isLarge && this.#tryAppend(key, value, seq)) return;
+    const version: Version = { seq, value };
+    const known = this.#active.get(key);
+    this.#active.set(key, known === undefined ? [version] : [...known, version]);
+    this.#activeBytes += key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+    this.#activeCount++;
+    if (this.#activeBytes > bulkSizes.runBytes) this.#freeze();
+  }
+
+  /**
+   * Buffers rows of one index, given in key order. If `isBulk`, they are appended to the index's tail without being
+   * unpacked, where possible.
+   */
+  setAll(part: PackedPart, isBulk = this.isLarge): void {
+    if (isBulk && this.#tryAppendAll(part)) return;
+    for (const { key, value } of unpacked(part)) this.set(key, value);
+  }
+
+  /** Returns the newest buffered value of the key: null if it was deleted, and undefined if it was not written. */
+  get(key: Key): Uint8Array | null | undefined {
+    const newest = this.#active.get(key)?.at(-1);
+    if (newest !== undefined) return newest.value;
+    if (!this.isLarge) return undefined;
+    for (const { run } of this.#tails) {
+      const found = run.get(key);
+      if (found !== undefined) return found;
+    }
+    const hash = hashOf(key);
+    const { length } = this.#runs;
+    const count =
+      length <= UNFILTERED_RUNS || this.#packedKeys?.mayHave(hash) === true
+        ? length
+        : UNFILTERED_RUNS;
+    for (let i = count - 1; i >= 0; i--) {
+      const run = must(this.#runs[i]);
+      const found = run.filter?.mayHave(hash) === false ? undefined : run.get(key);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /** Returns the value of each key, from the buffer if it was written there, and otherwise from `fetch`. */
+  overlay(
+    keys: readonly Key[],
+    fetch: (missing: readonly Key[]) => MaybePromise<readonly (Uint8Array | undefined)[]>,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    if (this.isEmpty) return fetch(keys);
+    const own = keys.map((key) => this.get(key));
+    const missing = keys.filter((_, i) => own[i] === undefined);
+    const found = missing.length === 0 ? [] : fetch(missing);
+    if (missing.length === keys.length) return found;
+    return thenMaybe(found, (answers) => {
+      let next = 0;
+      return own.map((value) => (value === undefined ? answers[next++] : (value ?? undefined)));
+    });
+  }
+
+  /** Returns whether the buffer has a write in the span. */
+  touches(span: Span): boolean {
+    if (activeSource(this.#active, span).key !== undefined) return true;
+    return this.#runsIn(span).some((run) => new RunSource(run, span).key !== undefined);
+  }
+
+  /**
+   * Returns a prefix of the span (a suffix if `isReverse`) that covers at most two pages of each run, so that its
+   * writes can be listed in memory.
+   */
+  firstPartOf(span: Span, isReverse: boolean): Span {
+    let { start, end } = span;
+    for (const run of this.#runsIn(span)) {
+      const key = isReverse ? run.firstKeyOfPreviousPage(end) : run.lastKeyOfNextPage(start);
+      if (key === undefined || key <= start || key >= end) continue;
+      if (isReverse) start = key;
+      else end = key;
+    }
+    return { start, end };
+  }
+
+  /** Drops every write with a sequence number above `seq`. */
+  rollbackTo(seq: number): void {
+    if (seq === this.#seq) return;
+    const kept = new SortedMap<readonly Version[]>();
+    let bytes = 0;
+    let count = 0;
+    for (const [key, versions] of entriesOf(this.#active)) {
+      const rest = versions.filter((version) => version.seq <= seq);
+      if (rest.length === 0) continue;
+      kept.set(key, rest);
+      count += rest.length;
+      for (const { value } of rest)
+        bytes += key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+    }
+    this.#active = kept;
+    this.#activeBytes = bytes;
+    this.#activeCount = count;
+    this.#runs = this.#runs.map((run) => run.upTo(seq)).filter((run) => !run.isEmpty);
+    this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
+    this.#tails = this.#tails
+      .map(({ prefix, run }) => ({ prefix, run: run.upTo(seq) }))
+      .filter(({ run }) => !run.isEmpty);
+  }
+
+  /** Returns a copy, for reading only, with the writes up to sequence number `seq`. */
+  upTo(seq: number): WriteBuffer {
+    this.#closeTails();
+    const copy = new WriteBuffer(this.#spill);
+    copy.#active = this.#active;
+    copy.#runs = [...this.#runs];
+    copy.#packedKeys = this.#packedKeys;
+    copy.#seq = this.#seq;
+    copy.rollbackTo(seq);
+    copy.#seq = seq;
+    return copy;
+  }
+
+  /** Returns the newest write of every key, in ascending key order. Allowed only if the buffer is not `isLarge`. */
+  list(): Write[] {
+    assert(!this.isLarge, 'cannot list the writes of a large transaction');
+    const writes: Write[] = [];
+    for (const { keys, values } of this.#active.state()) {
+      for (let i = 0; i < keys.length; i++) {
+        writes.push({ key: keys[i] as Key, value: must(values[i]?.at(-1)).value });
+      }
+    }
+    return writes;
+  }
+
+  /**
+   * Iterates over the newest write of each key in the span, in ascending order. The buffer must not change during the
+   * iteration.
+   */
+  iterate(span: Span): Iterable<Write> {
+    return mergedWrites(this.#sources(span));
+  }
+
+  /** Returns the newest write of each key in the span, encoded in chunks of about `bytesMax` bytes. */
+  chunks(span: Span, bytesMax: number): Iterable<Buffer> {
+    return mergedChunks(this.#sources(span), span.end, bytesMax);
+  }
+
+  /** Returns the merge inputs for the span, ordered from oldest to newest. */
+  #sources(span: Span): WriteSource[] {
+    return [
+      ...this.#runsIn(span).map((run) => new RunSource(run, span)),
+      activeSource(this.#active, span),
+    ];
+  }
+
+  #runsIn(span: Span): WriteRun[] {
+    return [...this.#runs, ...this.#tails.map(({ run }) => run)].filter((run) =>
+      run.overlaps(span),
+    );
+  }
+
+  /**
+   * Appends the write to the tail of its index. Returns false if no tail is available, if the key is out of order, or
+   * if the sorted map has the key and would shadow this write.
+   */
+  #tryAppend(key: Key, value: Uint8Array | null, seq: number): boolean {
+    const tail = this.#tailOf(key);
+    if (tail === undefined || !tail.run.endsBefore(key)) return false;
+    if (this.#activeCount > 0 && this.#active.get(key) !== undefined) return false;
+    tail.run.append(key, value, seq);
+    if (this.#areTailsFiltered()) this.#notePacked(hashOf(key));
+    return true;
+  }
+
+  #tryAppendAll(part: PackedPart): boolean {
+    const { rows, from, to } = part;
+    if (from === to) return true;
+    const span = { start: rows.key(from), end: keyAfter(rows.key(to - 1)) };
+    if (activeSource(this.#active, span).key !== undefined) return false;
+    const tail = this.#tailOf(span.start);
+    if (tail === undefined || !tail.run.endsBefore(span.start)) return false;
+    tail.run.appendAll(part, this.#seq + 1);
+    this.#seq += to - from;
+    if (this.#areTailsFiltered())
+      for (let i = from; i < to; i++) this.#notePacked(hashOf(rows.key(i)));
+    return true;
+  }
+
+  /**
+   * Returns whether keys in tails must be added to the Bloom filter, because a tail could end up after the first
+   * `UNFILTERED_RUNS` runs when it is closed.
+   */
+  #areTailsFiltered(): boolean {
+    return this.#runs.length + TAILS_MAX > UNFILTERED_RUNS;
+  }
+
+  #tailOf(key: Key): Tail | undefined {
+    for (const tail of this.#tails) if (hasPrefix(key, tail.prefix)) return tail;
+    const prefix = this.#tails.length < TAILS_MAX ? indexPrefixOf(key) : undefined;
+    if (prefix === undefined) return undefined;
+    this.#store ??= new PageStore(this.#spill);
+    const tail = { prefix, run: new WriteRun(this.#store) };
+    this.#tails.push(tail);
+    return tail;
+  }
+
+  #freeze(): void {
+    this.#closeTails();
+    this.#store ??= new PageStore(this.#spill);
+    const filter = new KeyFilter(this.#activeCount);
+    const run = new WriteRun(this.#store, filter);
+    for (const [key, versions] of entriesOf(this.#active)) {
+      const hash = hashOf(key);
+      if (this.#runs.length >= UNFILTERED_RUNS) this.#notePacked(hash);
+      filter.add(hash);
+      // Keep every version, oldest first, so that a rollback can restore the previous one.
+      versions.forEach(({ seq, value }, i) => {
+        if (i === 0) run.append(key, value, seq);
+        else run.appendVersion(value, seq);
+      });
+    }
+    this.#addRun(run);
+    this.#active = new SortedMap();
+    this.#activeBytes = 0;
+    this.#activeCount = 0;
+  }
+
+  #notePacked(hash: number): void {
+    this.#packedKeys ??= new KeyFilter(FILTER_KEYS);
+    this.#packedKeys.add(hash);
+  }
+
+  #closeTails(): void {
+    for (const { run } of this.#tails) if (!run.isEmpty) this.#addRun(run);
+    this.#tails = [];
+  }
+
+  #addRun(run: WriteRun): void {
+    run.close();
+    this.#runs.push(run);
+    this.#runBytes += run.sizeBytes;
+  }
+}
+
+function* entriesOf(
+  map: SortedMap<readonly Version[]>,
+): Generator<[Key, readonly Version[]], void> {
+  const state = map.state();
+  const position = { leaf: 0, index: 0 };
+  for (;;) {
+    const entry = entryAt(state, position);
+    if (entry === undefined) return;
+    yield [entry[0] as Key, entry[1]];
+    moveNext(state, position);
+  }
+}
+
+function activeSource(map: SortedMap<readonly Version[]>, span: Span): WriteSource {
+  const state = map.state();
+  const position = positionOf(state, span.start);
+  const at = (): Key | undefined => {
+    const key = entryAt(state, position)?.[0] as Key | undefined;
+    return key !== undefined && key < span.end ? key : undefined;
+  };
+  const source = {
+    key: at(),
+    value: () => entryAt(state, position)?.[1].at(-1)?.value ?? null,
+    advance: () => {
+      moveNext(state, position);
+      source.key = at();
+    },
+  };
+  return source;
+}

@@ -1,0 +1,80 @@
+/**
+ * A k-way merge of sorted write sources. It yields the newest write of each key in ascending order. Later sources hold
+ * newer writes.
+ */
+import { KeyHeap } from '../../../src/base/collections/key-heap.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { prefixEnd } from '../../../src/base/span.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
+import { ChunkBuilder } from '../../../storage/codec/write-chunk.ts';
+import type { Write } from '../../protocol/requests.ts';
+import { RunSource } from './write-run.ts';
+
+/** A cursor over one sorted source of writes. `key` is undefined at the end. */
+export interface WriteSource {
+  readonly key: Key | undefined;
+  value(): Uint8Array | null;
+  advance(): void;
+}
+
+/** The maximum number of chunks that end early at an index boundary. Each extra chunk costs a round of replication. */
+const CUTS_MAX = 32;
+/** The maximum number of merge steps per chunk, because a chunk is built without yielding to the event loop. */
+const MERGED_MAX = 10_000;
+
+export function* mergedWrites(sources: readonly WriteSource[]): Generator<Write, void> {
+  const heap = new KeyHeap(sources);
+  for (let key = heap.top?.key; key !== undefined; key = heap.top?.key) {
+    yield { key, value: takeNewest(heap, key) };
+  }
+}
+
+/**
+ * Merges the sources into encoded chunks of about `bytesMax` bytes. `end` is the end key of the sources.
+ *
+ * A chunk also ends at an index boundary, so that its span contains no rows of other tables. Replicas can then store
+ * the chunk as it is, and it does not block the writers of those tables.
+ */
+export function* mergedChunks(
+  sources: readonly WriteSource[],
+  end: Key,
+  bytesMax: number,
+): Generator<Buffer, void> {
+  const heap = new KeyHeap(sources);
+  let cuts = 0;
+  for (let key = heap.top?.key; key !== undefined; key = heap.top?.key) {
+    const prefix = indexPrefixOf(key);
+    const cut = prefix === undefined ? TABLES_SPAN.start : prefixEnd(prefix);
+    const until = cuts < CUTS_MAX && key < cut && cut < end ? cut : end;
+    yield takeChunk(heap, until, bytesMax);
+    if ((heap.top?.key ?? until) >= until) cuts++;
+  }
+}
+
+function takeChunk(heap: KeyHeap<WriteSource>, end: Key, bytesMax: number): Buffer {
+  const chunk = new ChunkBuilder();
+  let before: WriteSource | undefined;
+  for (let steps = 0; chunk.sizeBytes < bytesMax && steps < MERGED_MAX; steps++) {
+    const { top } = heap;
+    if (top?.key === undefined || top.key >= end) break;
+    // A stretch of keys that only one run has is copied in bulk, without decoding.
+    if (top === before && top instanceof RunSource && top.isDistinct && top.key !== heap.nextKey) {
+      const { nextKey = end } = heap;
+      top.takeBelow(nextKey < end ? nextKey : end, chunk);
+      heap.settle();
+    } else chunk.add(top.key, takeNewest(heap, top.key));
+    before = top;
+  }
+  return chunk.finish();
+}
+
+/** Advances all sources past the key, and returns its newest value. */
+function takeNewest(heap: KeyHeap<WriteSource>, key: Key): Uint8Array | null {
+  let value: Uint8Array | null = null;
+  for (let { top } = heap; top?.key === key; top = heap.top) {
+    value = top.value();
+    top.advance();
+    heap.settle();
+  }
+  return value;
+}

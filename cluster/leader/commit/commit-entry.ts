@@ -1,0 +1,94 @@
+/**
+ * Proposes the log entry of a commit: a one-phase commit, or a prepare record that blocks its keys until the decision.
+ * The entry gets its timestamp and its log position in the same synchronous step. The reply is sent after the entry has
+ * been applied, and reveals a commit only once its timestamp is published (TXN-9).
+ */
+import type { AttemptId } from '../../../src/base/ids.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import type { RangeReply, Write } from '../../protocol/requests.ts';
+import type { Command } from '../../replica/command.ts';
+import { isPublishedByAppends } from '../../replica/publication.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { CommitJob, Footprint } from './commit-job.ts';
+import type { PendingCommit } from './pending-writes.ts';
+import { deletesOf, holderKeys } from './pending-writes.ts';
+
+/**
+ * Assigns the timestamp and proposes the entry. `writes` are all unstaged writes in ascending key order, including
+ * those of row programs.
+ */
+export function proposeCommit(
+  { replica, leader, commit, snapshot, result }: CommitJob,
+  { reads, stagedSpans }: Footprint,
+  writes: readonly Write[],
+): Promise<RangeReply> {
+  const { hlc, env } = replica.host;
+  if (snapshot !== undefined) hlc.forward(snapshot);
+  const ts = hlc.next();
+  const { attemptId, txnId, onePhase, stagedParts, lockedKeys } = commit;
+  leader.watch.noteCommit(writes, commit.reads);
+  const holder: PendingCommit = {
+    attemptId,
+    txnId,
+    ts,
+    isPrepare: !onePhase,
+    anchor: onePhase ? undefined : commit.anchor,
+    keys: holderKeys(writes, lockedKeys),
+    deletes: deletesOf(writes),
+    writes: onePhase && stagedParts === 0 ? writes : undefined,
+    preparedWrites: onePhase ? undefined : writes,
+    spans: stagedSpans,
+    reads: onePhase ? [] : reads,
+    sinceMs: env.clock.monotonicMs(),
+    waiters: [],
+  };
+  const { anchor, span, participants } = commit;
+  const command: Command = onePhase
+    ? { kind: 'commit', ts, attemptId, writes, stagedParts }
+    : {
+        kind: 'prepare',
+        ts,
+        attemptId,
+        txnId,
+        writes,
+        stagedParts,
+        reads,
+        lockedKeys,
+        anchor,
+        span,
+        participants,
+      };
+  return new Promise((resolve) => {
+    if (isBroken('TXN-9') && onePhase) resolve({ kind: 'committed', ts });
+    const done = (isApplied: boolean): void => {
+      resolve(isApplied ? answerApplied(replica, attemptId, result) : { kind: 'lost' });
+    };
+    if (replica.propose(leader, command, done, holder)) return;
+    resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
+  });
+}
+
+/**
+ * Builds the reply from the applied state. The attempt may have been aborted, if an abort marker preceded its entry in
+ * the log.
+ */
+function answerApplied(
+  replica: Replica,
+  attemptId: AttemptId,
+  result: Uint8Array | undefined,
+): MaybePromise<RangeReply> {
+  const { state, host } = replica;
+  const outcome = state.outcomes.get(attemptId);
+  if (outcome !== undefined) {
+    if (outcome.commitTs === 0) return { kind: 'aborted' };
+    const ts = outcome.commitTs;
+    const reply: RangeReply =
+      result === undefined ? { kind: 'committed', ts } : { kind: 'committed', ts, result };
+    if (isPublishedByAppends(replica)) return reply;
+    return host.clock.publish(outcome.commitTs).then(() => reply);
+  }
+  const record = state.prepared.get(attemptId);
+  if (record === undefined) return { kind: 'lost' };
+  return { kind: 'prepared', ts: record.ts, isPublished: isPublishedByAppends(replica) };
+}

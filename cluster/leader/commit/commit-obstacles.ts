@@ -1,0 +1,100 @@
+/**
+ * Finds the transactions that block a commit (TXN-7): a pending write to a key that it reads or writes, a prepare
+ * record that has read a key that it writes, an existence check on a row that it deletes (TXN-18), or a schema change.
+ * The commit waits if waiting can help and cannot deadlock (TXN-14). Otherwise it is refused at once.
+ */
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { TS_MAX } from '../../../src/base/timestamp.ts';
+import type { RangeReply, RefusedReply } from '../../protocol/requests.ts';
+import type { CommitJob, CommitWait, Footprint } from './commit-job.ts';
+import { waitUntil } from './commit-job.ts';
+import { waitInQueue } from '../locks/eval-lock.ts';
+import type { PendingCommit } from './pending-writes.ts';
+import { readConflict, refused } from '../replies.ts';
+
+/**
+ * How long a commit waits for a schema change if its transaction may hold locks, and so could be part of a deadlock.
+ */
+const SCHEMA_WAIT_MS = 500;
+
+export function findObstacle(
+  job: CommitJob,
+  { writes, reads, stagedSpans }: Footprint,
+): RefusedReply | CommitWait | undefined {
+  const { replica, leader, commit } = job;
+  const { pending, locks } = leader;
+  for (const tableId of commit.fences) {
+    const fence = replica.fences.keyOf(tableId);
+    if (!locks.isHeldExclusivelyByOther(fence, commit.txnId)) continue;
+    // A one-phase commit that only reads the table need not wait. It leaves no prepare record, and is serialized before
+    // the schema change.
+    const isWritten = commit.planned.some((planned) => planned.tableId === tableId);
+    if (isWritten || !commit.onePhase) return waitUntil(waitForSchema(job, fence));
+  }
+  if (pending.size === 0) return undefined;
+  const { attemptId } = commit;
+  // A pending write to the read set will invalidate the read when it commits, so waiting would not help.
+  for (const span of reads) {
+    const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
+    if (holder !== undefined) {
+      return isBroken('TXN-14') ? waitForHolder(job, holder) : readConflict(span.start);
+    }
+  }
+  for (const { key, value } of writes) {
+    const writer = pending.writerOfKey(key, TS_MAX, attemptId);
+    const holder = writer ?? pending.readerOfKey(key, attemptId, value === null);
+    if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
+  }
+  for (const key of commit.lockedKeys) {
+    const writer = pending.writerOfKey(key, TS_MAX, attemptId);
+    const holder = writer ?? pending.readerOfKey(key, attemptId);
+    if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
+  }
+  for (const span of stagedSpans) {
+    const holder =
+      pending.writerOfSpan(span, TS_MAX, attemptId) ?? pending.readerOfSpan(span, attemptId);
+    if (holder !== undefined) return waitOrRefuse(job, holder);
+  }
+  return undefined;
+}
+
+/**
+ * Waits for a schema change of the table to finish. A transaction that may hold locks waits only briefly, because the
+ * schema change could be waiting for it on another table.
+ */
+async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | undefined> {
+  reached('prepare: waited for a schema change');
+  const { replica, leader, deadlineMs } = job;
+  const { txnId, onePhase } = job.commit;
+  const { locks } = leader;
+  const holdsLocks = !onePhase || locks.heldCount(txnId) > 0;
+  const now = replica.host.env.clock.monotonicMs();
+  const untilMs = holdsLocks ? Math.min(deadlineMs, now + SCHEMA_WAIT_MS) : deadlineMs;
+  const wanted = { key: fence, txnId, strength: 'share' } as const;
+  const outcome = await waitInQueue(replica, leader, wanted, untilMs, job.cancellation);
+  if (outcome !== 'granted') return refused('conflict');
+  locks.releaseKeys(txnId, [fence]);
+  return undefined;
+}
+
+/**
+ * Waits for a conflicting transaction, or refuses the commit if waiting could deadlock (TXN-14). This is the wait-die
+ * rule: a prepare waits for another prepare only if that one is younger. A one-phase commit may always wait and be
+ * waited for, because it blocks no keys until it is proposed and waits for no transaction afterwards.
+ */
+function waitOrRefuse(
+  job: CommitJob,
+  holder: PendingCommit,
+  isReader = false,
+): RefusedReply | CommitWait {
+  const { onePhase, attemptId } = job.commit;
+  const mayWait = onePhase || !holder.isPrepare || holder.attemptId > attemptId;
+  if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
+  return isReader ? { ...refused('conflict'), isBlocked: true } : refused('conflict');
+}
+
+function waitForHolder({ replica }: CommitJob, holder: PendingCommit): CommitWait {
+  return waitUntil(replica.waitForHolder(holder).then(() => undefined));
+}

@@ -1,0 +1,97 @@
+/**
+ * Runs the row programs of a commit at the leader. They run in statement order, in the same synchronous step that
+ * validates and proposes the commit. Each sees the newest state, including writes in flight and those of the programs
+ * before it (leader-txn.ts).
+ *
+ * If a program meets a row lock or an undecided prepare record, the commit waits for a bounded time (TXN-14) and then
+ * starts over. While it waits in a lock queue it holds only the locks that the transaction already had, so the wait
+ * blocks no further transactions.
+ *
+ * If a program cannot run here, or changes a row other than the one declared for it (TXN-17), the reply is `elsewhere`
+ * and nothing has happened.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { isPromise } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { RangeReply, Write } from '../../protocol/requests.ts';
+import type { CommitJob } from './commit-job.ts';
+import { waitInQueue } from '../locks/eval-lock.ts';
+import type { Obstacle } from './leader-txn.ts';
+import { LeaderTxn } from './leader-txn.ts';
+import { refused } from '../replies.ts';
+
+/**
+ * The result of running a commit's programs: their writes in ascending key order, an obstacle to wait for, or undefined
+ * if they cannot run here.
+ */
+type ProgramRun = readonly Write[] | Obstacle | undefined;
+
+const NO_WRITES: readonly Write[] = [];
+
+export function runPrograms(job: CommitJob): ProgramRun {
+  const { replica, leader, commit, programs } = job;
+  if (programs.length === 0) return NO_WRITES;
+  const txn = new LeaderTxn(replica, leader, commit.txnId);
+  for (const program of programs) {
+    const { key } = program;
+    const hasRun =
+      program.run === undefined
+        ? replica.host.runProgram(must(program.bytes), txn)
+        : program.run(txn);
+    if (isBroken('TXN-17')) continue;
+    if (txn.obstacle !== undefined) return txn.obstacle;
+    const hasWritten = key === undefined ? txn.hasWrites : txn.hasWritten(key);
+    if (isPromise(hasRun) || hasRun === false || !hasWritten) return undefined;
+    if (hasRun !== true) job.result = hasRun;
+  }
+  const writes = txn.takeWrites();
+  const isAnnounced = (write: Write): boolean =>
+    programs.some(({ key }) => key === undefined || key === write.key);
+  return writes.every(isAnnounced) ? writes : undefined;
+}
+
+export function isObstacle(run: ProgramRun): run is Obstacle {
+  return run !== undefined && 'key' in run;
+}
+
+/**
+ * Waits for the prepare record or the row lock that blocks a row program. A row lock obtained here is held until
+ * `leaveQueue`.
+ */
+export async function waitForTurn(
+  job: CommitJob,
+  { key, holder }: Obstacle,
+): Promise<RangeReply | undefined> {
+  const { replica, leader, commit, cancellation, deadlineMs } = job;
+  if (holder !== undefined) {
+    reached('row program: waited for a pending write');
+    await replica.waitForHolder(holder);
+    return undefined;
+  }
+  leaveQueue(job);
+  const wanted = { key, txnId: commit.txnId, strength: 'update' } as const;
+  const untilMs = Math.min(deadlineMs, replica.host.env.clock.monotonicMs() + job.queueMaxMs);
+  // Register before waiting, because other programs can run between the grant and the moment when this function
+  // resumes.
+  leader.turns.set(commit.txnId, key);
+  const outcome = await waitInQueue(replica, leader, wanted, untilMs, cancellation);
+  if (outcome !== 'granted') leader.turns.delete(commit.txnId);
+  if (outcome === 'timeout' && untilMs < deadlineMs) return job.queueTimeout;
+  if (outcome !== 'granted') return refused('elsewhere');
+  reached('row program: waited for a lock');
+  job.turn = key;
+  return undefined;
+}
+
+/**
+ * Releases the row lock that the commit queued for. The next row program need not wait for replication, because it can
+ * read the write in flight.
+ */
+export function leaveQueue(job: CommitJob): void {
+  if (job.turn === undefined) return;
+  job.leader.turns.delete(job.commit.txnId);
+  job.leader.locks.releaseKeys(job.commit.txnId, [job.turn]);
+  job.turn = undefined;
+  job.leader.reservations.recheck();
+}

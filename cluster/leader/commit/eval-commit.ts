@@ -1,0 +1,380 @@
+/**
+ * Evaluates a commit at the leader of a range: a participant's vote, a one-phase commit, or an autocommit row program
+ * (TXN-7, TXN-8). This is the validation phase of optimistic concurrency control. The following happens in one
+ * synchronous step, against the applied state and all proposals in flight:
+ *
+ * 1. If the range already knows the attempt, reply with what it knows (TXN-11).
+ * 2. Check the preconditions. The range is the one that the request names. The attempt is not below the outcome
+ *    horizon. Its lock grants are still valid, and its schema versions are current. A pipelined statement's predecessor
+ *    is in this log (TXN-15).
+ * 3. Run the row programs, which must behave as predicted (TXN-17, commit-programs.ts).
+ * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
+ *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
+ *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
+ *    excludes do not count (TXN-20, filtered-reads.ts).
+ * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
+ *    last latest read of those keys (TXN-5, latest-read-guard.ts).
+ * 6. Assign the timestamp and propose the entry (commit-entry.ts).
+ *
+ * After any wait, the evaluation starts over. A conflict that waiting cannot resolve is refused at once. A refused
+ * commit has no effect.
+ */
+import type { AttemptId } from '../../../src/base/ids.ts';
+import { attemptTime } from '../../../src/base/ids.ts';
+import { isPromise } from '../../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { pointSpan, spanCovers } from '../../../src/base/span.ts';
+import { TS_ZERO, maxTimestamp } from '../../../src/base/timestamp.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { hasFilters } from '../../protocol/filter-codec.ts';
+import type { PrepareRequest, RangeReply, Write } from '../../protocol/requests.ts';
+import { isPublishedByAppends, oncePublished } from '../../replica/publication.ts';
+import { horizonAt } from '../../replica/range-state.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { proposeCommit } from './commit-entry.ts';
+import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
+import { isWait, waitUntil } from './commit-job.ts';
+import { findObstacle } from './commit-obstacles.ts';
+import { isObstacle, leaveQueue, runPrograms, waitForTurn } from './commit-programs.ts';
+import { isGrantValid } from '../locks/eval-lock.ts';
+import {
+  areStillUnchanged,
+  areUnchanged,
+  changedKeyOf,
+  memtablesHaveAllSince,
+} from '../reads/eval-read.ts';
+import { unsettledReads } from './filtered-reads.ts';
+import type { LeaderState } from '../leader-state.ts';
+import { WAIT_MAX_MS, moved, readConflict, refused } from '../replies.ts';
+import { leaveReservations, waitForReservations } from '../reservations/reservation-waits.ts';
+
+/**
+ * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
+ * and this timeout breaks such a deadlock.
+ */
+const DEFERRED_QUEUE_MAX_MS = 500;
+const ELSEWHERE = refused('elsewhere');
+
+/** Handles a `prepare` request, which asks for a participant's vote or for a one-phase commit. */
+export function prepareTxn(
+  replica: Replica,
+  leader: LeaderState,
+  request: PrepareRequest,
+): MaybePromise<RangeReply> {
+  return commit({
+    replica,
+    leader,
+    asked: request,
+    cancellation: undefined,
+    commit: request,
+    snapshot: request.readTs,
+    programs: request.deferred,
+    after: undefined,
+    isAutocommit: false,
+    queueMaxMs: DEFERRED_QUEUE_MAX_MS,
+    queueTimeout: ELSEWHERE,
+    deadlineMs: replica.host.env.clock.monotonicMs() + WAIT_MAX_MS,
+    isGathered: true,
+    guarded: undefined,
+    turn: undefined,
+    claim: undefined,
+    result: undefined,
+  });
+}
+
+export function commit(job: CommitJob): MaybePromise<RangeReply> {
+  const step = tryCommit(job, undefined);
+  return isWait(step) ? commitAfter(job, step) : step;
+}
+
+/** Waits, and retries the commit after each wait until there is a reply. */
+export async function commitAfter(job: CommitJob, first: CommitWait): Promise<RangeReply> {
+  const { replica, leader, cancellation } = job;
+  const { txnId, attemptId } = job.commit;
+  const { clock } = replica.host.env;
+  if (job.isAutocommit) leader.passing.set(txnId, true);
+  let diskFreezes: number | undefined;
+  try {
+    for (let wait = first; ;) {
+      const startMs = clock.monotonicMs();
+      if (wait.diskFreezes !== undefined) leader.validating.add(attemptId);
+      const end = await wait.until;
+      if (end !== undefined) return end;
+      if (wait.diskFreezes !== undefined) {
+        diskFreezes = wait.diskFreezes;
+        // The deadline limits waits for other transactions, and not the time that a large read set takes to validate.
+        job.deadlineMs += clock.monotonicMs() - startMs;
+      }
+      if (clock.monotonicMs() > job.deadlineMs || cancellation?.isCancelled === true) {
+        return refused(job.programs.length > 0 ? 'elsewhere' : 'conflict');
+      }
+      if (!leader.isOpen) break;
+      const step = tryCommit(job, diskFreezes);
+      if (!isWait(step)) return await step;
+      wait = step;
+    }
+  } finally {
+    leaveQueue(job);
+    leaveReservations(job);
+    if (job.guarded !== undefined) leader.guard.leave(job.guarded);
+    if (job.isAutocommit) leader.passing.delete(txnId);
+    leader.validating.delete(attemptId);
+  }
+  return replica.handle(job.asked, cancellation);
+}
+
+/**
+ * Makes one synchronous attempt to validate and propose the commit. `diskFreezes` is the memtable freeze count when the
+ * reads were validated on disk, or undefined if they have not been.
+ */
+function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep {
+  const refusal = knownAttempt(job) ?? checkPreconditions(job);
+  if (refusal !== undefined) return refusal;
+  const footprint = footprintOf(job);
+  if (footprint === undefined) return refused('stagedLost');
+  const changes = runPrograms(job);
+  if (changes === undefined) return ELSEWHERE;
+  if (isObstacle(changes)) return waitUntil(waitForTurn(job, changes));
+  const { reads, checked, kept } = applyFilters(job, footprint);
+  const obstacle = findObstacle(job, checked);
+  if (obstacle !== undefined) return obstacle;
+  const { mvcc } = job.replica.host;
+  const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
+  const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job, reads);
+  if (isPromise(holds)) {
+    return waitUntil(
+      holds.then((isSame) => (isSame ? undefined : invalidReads(job, reads))),
+      mvcc.freezeCount(),
+    );
+  }
+  if (!holds) return invalidReads(job, reads);
+  const writes = mergeWrites(footprint.writes, changes);
+  const queued = waitForReservations(job, writes);
+  if (queued !== undefined) {
+    // The holder of the reservation may need the row lock that a row program has queued for.
+    leaveQueue(job);
+    return queued;
+  }
+  if (job.guarded !== undefined) {
+    // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
+    // converge.
+    if (!areGuarded(job.guarded.keys, writes)) return ELSEWHERE;
+  } else if (!job.isGathered || !job.leader.guard.tryCover(job.replica.host.clock)) {
+    return waitUntil(gatherGuarded(job, footprint, writes));
+  }
+  const reply = proposeCommit(job, kept, writes);
+  leaveQueue(job);
+  leaveReservations(job);
+  return reply;
+}
+
+/* ---------- preconditions ---------- */
+
+/**
+ * Replies to an attempt for which this range already has an outcome, a prepare record or a proposal in flight (TXN-11).
+ * Returns undefined for a new attempt.
+ */
+function knownAttempt({
+  replica,
+  leader,
+  asked,
+  commit: { attemptId },
+}: CommitJob): MaybePromise<RangeReply> | undefined {
+  const { state } = replica;
+  const outcome = state.outcomes.get(attemptId);
+  if (outcome !== undefined) {
+    reached('prepare: the attempt already had an outcome');
+    if (outcome.commitTs === 0) return { kind: 'aborted' };
+    return oncePublished(replica, attemptId, { kind: 'committed', ts: outcome.commitTs });
+  }
+  const record = state.prepared.get(attemptId);
+  if (record !== undefined) {
+    return { kind: 'prepared', ts: record.ts, isPublished: isPublishedByAppends(replica) };
+  }
+  const inFlight = leader.pending.get(attemptId);
+  if (inFlight !== undefined || leader.deciding.has(attemptId)) {
+    // An entry for this attempt is in flight, so the reply is known only after that entry is applied.
+    if (inFlight === undefined)
+      return {
+        kind: 'unavailable',
+        reason: 'the outcome of the transaction is still being replicated',
+      };
+    if (inFlight.isPrepare)
+      return {
+        kind: 'unavailable',
+        reason: 'the prepare record of the transaction is still being replicated',
+      };
+    return replica.waitForHolder(inFlight).then(() => replica.handle(asked, undefined));
+  }
+  return undefined;
+}
+
+function checkPreconditions({
+  replica,
+  leader,
+  commit,
+  snapshot,
+  after,
+}: CommitJob): RangeReply | undefined {
+  const { state } = replica;
+  const { descriptor } = state;
+  const isHere = commit.generation === descriptor.generation && spanCovers(descriptor, commit.span);
+  if (!isHere) {
+    const answer = moved(replica);
+    return refused('moved', answer.kind === 'moved' ? answer.descriptors : []);
+  }
+  // TXN-12: the applied outcome horizon is not enough, because entries in flight, including this one, will advance it.
+  // Also check against the horizon that an entry with the current clock value would set.
+  const horizon = maxTimestamp(state.horizon, horizonAt(replica.host.hlc.read()));
+  if (attemptTime(commit.attemptId) < horizon) {
+    reached('prepare: the attempt was below the outcome horizon');
+    return refused('unknown');
+  }
+  if (snapshot !== undefined && snapshot < state.threshold) return refused('conflict');
+  if (commit.grants.some((grant) => !isGrantValid(leader, grant, commit.txnId))) {
+    reached('lock: a grant was lost');
+    return refused('lockLost');
+  }
+  for (const { tableId, version } of commit.planned) {
+    const foundVersion = replica.fences.newest(tableId);
+    if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };
+  }
+  if (after === undefined || isAlreadyInLog(replica, leader, after)) return undefined;
+  reached('row program: the previous pipelined statement was not proposed');
+  return ELSEWHERE;
+}
+
+/**
+ * Returns whether the attempt has already been proposed or committed in this range, so that a new entry is ordered
+ * after it (TXN-15).
+ */
+function isAlreadyInLog(replica: Replica, leader: LeaderState, attemptId: AttemptId): boolean {
+  if (isBroken('TXN-15') || leader.pending.get(attemptId) !== undefined) return true;
+  const outcome = replica.state.outcomes.get(attemptId);
+  return outcome !== undefined && outcome.commitTs > TS_ZERO;
+}
+
+/**
+ * Returns what the commit reads and writes, including schema fences. Returns undefined if some of its staged parts are
+ * missing.
+ */
+function footprintOf({ replica, commit }: CommitJob): Footprint | undefined {
+  const stagedSpans = replica.state.staged.get(commit.attemptId)?.spans ?? [];
+  if (stagedSpans.length !== commit.stagedParts) return undefined;
+  let { writes, reads } = commit;
+  if (commit.fenceWrites.length > 0) {
+    const fences = commit.fenceWrites.map((fence) => ({
+      key: replica.fences.keyOf(fence.tableId),
+      value: replica.fences.valueOf(fence),
+    }));
+    writes = mergeWrites(writes, fences);
+  }
+  if (commit.fences.length > 0) {
+    reads = [...reads, ...replica.fences.spansOf(commit.fences)];
+  }
+  return { writes, reads, stagedSpans };
+}
+
+/**
+ * Merges two sorted lists of writes. They share no key, because an update of a row that the transaction has already
+ * written is never deferred.
+ */
+function mergeWrites(some: readonly Write[], others: readonly Write[]): readonly Write[] {
+  if (some.length === 0) return others;
+  if (others.length === 0) return some;
+  return [...some, ...others].sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+/* ---------- read validation ---------- */
+
+interface Filtered {
+  /** The reads that are left to validate. */
+  readonly reads: readonly Span[];
+  /** The footprint with only those reads and the schema fences. */
+  readonly checked: Footprint;
+  /** The footprint that a prepare record protects: the whole spans, and every row that a filter has judged. */
+  readonly kept: Footprint;
+}
+
+function applyFilters(
+  { replica, leader, commit, snapshot }: CommitJob,
+  footprint: Footprint,
+): Filtered {
+  if (snapshot === undefined || !hasFilters(commit.reads)) {
+    return { reads: commit.reads, checked: footprint, kept: footprint };
+  }
+  const rows = new Set<Key>();
+  const asked = { reads: commit.reads, fromTs: snapshot };
+  const reads = unsettledReads(replica, leader.pending, asked, rows);
+  const { writes, stagedSpans } = footprint;
+  // The record gets plain spans, so that it does not keep the filters in memory.
+  const spans = commit.onePhase ? [] : footprint.reads.map(({ start, end }) => ({ start, end }));
+  return {
+    reads,
+    checked: { writes, stagedSpans, reads: [...reads, ...replica.fences.spansOf(commit.fences)] },
+    kept: { writes, stagedSpans, reads: [...spans, ...Array.from(rows, pointSpan)] },
+  };
+}
+
+function invalidReads(
+  { replica, snapshot = TS_ZERO }: CommitJob,
+  reads: readonly Span[],
+): RangeReply {
+  return readConflict(changedKeyOf(replica, reads, snapshot));
+}
+
+function validateReads(
+  { replica, commit, snapshot }: CommitJob,
+  reads: readonly Span[],
+): MaybePromise<boolean> {
+  if (snapshot === undefined || isBroken('TXN-7')) return true;
+  return areUnchanged(replica, { reads, fences: commit.fences }, snapshot);
+}
+
+/**
+ * Rechecks reads that have already been validated on disk. Only writes applied since then matter, and they are in
+ * memory.
+ */
+function revalidateInMemory({ replica, commit, snapshot }: CommitJob): boolean {
+  return snapshot === undefined || areStillUnchanged(replica, commit, snapshot);
+}
+
+/* ---------- the clock ---------- */
+
+/**
+ * Gathers the quorum clock before a write. Latest reads of the written keys are blocked from now until the commit
+ * finishes (TXN-5).
+ */
+function gatherGuarded(
+  job: CommitJob,
+  { stagedSpans }: Footprint,
+  writes: readonly Write[],
+): Promise<RangeReply | undefined> {
+  reached('latest reads: blocked while a write gathered the clock');
+  job.guarded = { keys: writes.map((write) => write.key), spans: stagedSpans };
+  job.leader.guard.enter(job.guarded);
+  return gather(job);
+}
+
+export async function gather(job: CommitJob): Promise<RangeReply | undefined> {
+  try {
+    await job.leader.guard.gather(job.replica.host.clock);
+  } catch (error) {
+    if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
+    return { kind: 'unavailable', reason: error.message };
+  }
+  job.isGathered = true;
+  return undefined;
+}
+
+/** Returns whether every written key is in `guarded`. Both lists must be in ascending order. */
+function areGuarded(guarded: readonly Key[], writes: readonly Write[]): boolean {
+  let at = 0;
+  return writes.every(({ key }) => {
+    at = guarded.indexOf(key, at);
+    return at >= 0;
+  });
+}

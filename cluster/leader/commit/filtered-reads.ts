@@ -1,0 +1,141 @@
+/**
+ * Validates reads against their filters (TXN-20). This runs before ordinary validation, in the same synchronous step,
+ * and takes away the reads that no applied, in-flight or prepared write affects. Every other read is then validated by
+ * its whole span, including those for which this check gives up.
+ *
+ * Filters apply only to a snapshot whose newer versions are all in the memtables. A validation that needs the disk
+ * therefore never relies on a filter.
+ */
+import { abandon, isPromise } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { keyAfter, pointSpan } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_MAX } from '../../../src/base/timestamp.ts';
+import { ROW_END } from '../../../src/base/kv/keyspace.ts';
+import type { FilteredRead, RowMatcher } from '../../../src/base/kv/read-filter.ts';
+import { attempt, isUnaffected } from '../../../src/base/kv/read-filter.ts';
+import { hasFilters } from '../../protocol/filter-codec.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { PendingWrites } from './pending-writes.ts';
+
+/** Limits on the row versions that one validation examines. Beyond them, any change to a span is a conflict. */
+const FILTERED_VERSIONS_MAX = 2000;
+const FILTERED_BYTES_MAX = 4 << 20;
+
+/**
+ * Returns the reads that still need ordinary validation. A read that a write affects is replaced by the written key, if
+ * that is known. Ordinary validation then fails on that key and reports it.
+ *
+ * `indexedRows` receives the rows by which changed index entries were judged (see `isUnaffected`).
+ */
+export function unsettledReads(
+  replica: Replica,
+  pending: PendingWrites,
+  { reads, fromTs }: { readonly reads: readonly FilteredRead[]; readonly fromTs: Timestamp },
+  indexedRows?: Set<Key>,
+): readonly Span[] {
+  if (!hasFilters(reads)) return reads;
+  if (fromTs < replica.host.mvcc.windowFloor() || fromTs < replica.state.threshold) return reads;
+  const check = new FilterCheck(replica, pending, fromTs, indexedRows);
+  const unsettled: Span[] = [];
+  for (const read of reads) {
+    if (read.filter === undefined) unsettled.push(read);
+    else {
+      const key = check.firstConflict(read);
+      if (key === undefined) continue;
+      // The whole span stays too, because a pending write to the key may be aborted or ignored by the caller.
+      if (key !== read.start) unsettled.push(pointSpan(key));
+      unsettled.push(read);
+    }
+  }
+  return unsettled;
+}
+
+class FilterCheck {
+  readonly #replica: Replica;
+  readonly #pending: PendingWrites;
+  readonly #fromTs: Timestamp;
+  readonly #indexedRows: Set<Key> | undefined;
+  readonly #matchers = new Map<FilteredRead['filter'], RowMatcher | undefined>();
+  #versionsLeft = FILTERED_VERSIONS_MAX;
+  #bytesLeft = FILTERED_BYTES_MAX;
+
+  constructor(
+    replica: Replica,
+    pending: PendingWrites,
+    fromTs: Timestamp,
+    indexedRows: Set<Key> | undefined,
+  ) {
+    this.#replica = replica;
+    this.#pending = pending;
+    this.#fromTs = fromTs;
+    this.#indexedRows = indexedRows;
+  }
+
+  /** Returns a key of the read that may have changed in a way that matters, or undefined if there is none. */
+  firstConflict(read: FilteredRead): Key | undefined {
+    const { mvcc } = this.#replica.host;
+    const isPending = this.#pending.writerOfSpan(read, TS_MAX) !== undefined;
+    if (!isPending && !mvcc.newerInMemory(read, this.#fromTs)) return undefined;
+    const matcher = this.#matcherOf(read);
+    const pendingKeys = isPending ? this.#pending.keysIn(read, this.#versionsLeft) : [];
+    if (matcher === undefined || pendingKeys === undefined) return read.start;
+    for (let start = read.start; start < read.end;) {
+      const key = mvcc.firstNewerInMemory({ start, end: read.end }, this.#fromTs);
+      if (key === undefined) break;
+      if (!this.#isUnaffected(matcher, key)) return key;
+      start = keyAfter(key);
+    }
+    const key = pendingKeys.find((each) => !this.#isUnaffected(matcher, each));
+    if (key !== undefined) reached('filter: a pending write affected the read');
+    else if (isPending) reached('filter: pending writes did not affect the read');
+    else reached('filter: applied writes did not affect the read');
+    return key;
+  }
+
+  #matcherOf({ filter }: FilteredRead): RowMatcher | undefined {
+    if (this.#versionsLeft <= 0) return undefined;
+    const matchers = this.#matchers;
+    if (!matchers.has(filter)) {
+      const bytes = filter?.encode();
+      this.#charge(bytes);
+      matchers.set(filter, bytes && attempt(() => this.#replica.host.decodeFilter(bytes)));
+    }
+    return matchers.get(filter);
+  }
+
+  #isUnaffected(matcher: RowMatcher, key: Key): boolean {
+    // The only other keys in a table are schema fences. Callers check those of this range separately.
+    if (!key.endsWith(ROW_END)) return key === this.#replica.state.descriptor.start;
+    return isUnaffected(matcher, key, this.#versionsOf, this.#indexedRows);
+  }
+
+  /** Every newer version counts, because the snapshot may move to a time between two of them. */
+  readonly #versionsOf = (key: Key): (Uint8Array | undefined)[] | undefined => {
+    const pending = isBroken('TXN-20 in flight') ? [] : this.#pending.valuesOf(key);
+    if (pending === undefined || !this.#replica.owns(key)) return undefined;
+    if (!pending.every((value) => this.#charge(value))) return undefined;
+    const { mvcc } = this.#replica.host;
+    let version = mvcc.newest(key);
+    while (version !== undefined && version.ts > this.#fromTs) {
+      if (!this.#charge(version.value)) return undefined;
+      pending.push(version.value);
+      const older = mvcc.versionAt(key, (version.ts - 1) as Timestamp);
+      if (isPromise(older)) {
+        abandon(older);
+        return undefined;
+      }
+      version = older;
+    }
+    return this.#charge(version?.value) ? [version?.value, ...pending] : undefined;
+  };
+
+  /** Counts a value against the limits, and returns false if they are exceeded. */
+  #charge(value: Uint8Array | undefined): boolean {
+    this.#bytesLeft -= value?.length ?? 0;
+    if (this.#bytesLeft < 0) this.#versionsLeft = 0;
+    return this.#versionsLeft-- > 0;
+  }
+}

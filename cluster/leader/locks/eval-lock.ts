@@ -1,0 +1,540 @@
+/**
+ * Evaluates locking reads at the leader (TXN-6, TXN-13), in three steps. Steps 2 and 3 start over after every wait.
+ *
+ * 1. Take the locks in the order requested, waiting in each key's queue.
+ * 2. Wait until no write to those keys is prepared, in flight or unpublished. The newest version is then the one that
+ *    every later writer must follow, and returning it reveals no unpublished commit (TXN-9).
+ * 3. Read the newest values in one synchronous step. If one is newer than the transaction's snapshot, or there is no
+ *    snapshot yet, the reply's HLC value becomes the new snapshot. The read ceiling must cover it. The reply also says
+ *    whether the transaction's earlier reads in this range are still valid at that timestamp.
+ *
+ * TXN-1: the leader's HLC is forwarded to the gateway's clock reading. If the two nodes are a majority of the
+ * acceptors, the HLC value in the reply counts as the transaction's gather.
+ *
+ * A transaction that locks rows holds a shared lock on the table's schema fence. A schema change needs that lock
+ * exclusively (lock-table.ts).
+ *
+ * The reply's grant names the transaction's lock epoch. If a request times out or is cancelled, the locks that it
+ * already took stay with the transaction.
+ */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import { isPromise } from '../../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import type { TxnId } from '../../../src/base/ids.ts';
+import { txnNode } from '../../../src/base/ids.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { spanCovers } from '../../../src/base/span.ts';
+import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../../src/base/timestamp.ts';
+import type {
+  BlockersRequest,
+  CheckGrantRequest,
+  LockGrant,
+  LockRequest,
+  RangeReply,
+  ReleaseRequest,
+  UnlockRequest,
+} from '../../protocol/requests.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import {
+  areStillUnchanged,
+  areUnchanged,
+  changedKeyOf,
+  memtablesHaveAllSince,
+  raiseCeiling,
+} from '../reads/eval-read.ts';
+import { unsettledReads } from '../commit/filtered-reads.ts';
+import { lockAfterReservations } from '../reservations/reservation-waits.ts';
+import { moved, notLeader, whenApplied } from '../replies.ts';
+import type { LeaderState } from '../leader-state.ts';
+import type { PendingCommit } from '../commit/pending-writes.ts';
+import type { Replica } from '../../replica/replica.ts';
+
+/**
+ * The reply to a request that was cancelled, or whose gateway has been silent for a while. If that gateway is back and
+ * still waiting, this reply makes it retry.
+ */
+const GIVEN_UP: RangeReply = { kind: 'unavailable', reason: 'the lock request was canceled' };
+
+/**
+ * The limit on one transaction's row locks in a range. Gateways switch to span locks well below it. It is reached only
+ * by a gateway of an older release, or by a transaction whose keys interleave with those of another large transaction.
+ */
+const LOCKS_PER_TXN_MAX = 200_000;
+/** A look-ahead request is refused if its rows are larger than this. Its gateway could not keep them. */
+const AHEAD_BYTES_MAX = 60 << 10;
+
+export function lockRows(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> {
+  const reply = lockOrWait(replica, leader, request, cancellation);
+  if (!isPromise(reply)) return reply;
+  const { lockJobs } = leader;
+  lockJobs.set(request.txnId, reply);
+  return reply.finally(() => {
+    if (lockJobs.get(request.txnId) === reply) lockJobs.delete(request.txnId);
+  });
+}
+
+function lockOrWait(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> {
+  // The request may have been cancelled while it waited for the leader to start serving.
+  if (cancellation?.isCancelled === true) return GIVEN_UP;
+  for (const key of request.keys) if (!replica.owns(key)) return moved(replica);
+  for (const key of request.alsoRead) if (!replica.owns(key)) return moved(replica);
+  for (const span of request.revalidate) {
+    if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
+  }
+  for (const { tableId } of leader.locks.hasClaims ? request.fences : []) {
+    const fence = replica.fences.keyOf(tableId);
+    if (!leader.locks.isClaimed(fence)) continue;
+    if (leader.locks.tryAcquire(fence, request.txnId, 'share')) continue;
+    if (request.isAhead === true) return { kind: 'lockRefused', reason: 'notAvailable' };
+    return waitForSchema(replica, leader, request, { fence, cancellation });
+  }
+  const queued = lockAfterReservations(replica, leader, request, cancellation);
+  if (queued !== undefined) return queued;
+  const keys = lockKeys(replica, request);
+  const added = request.inSpans === true ? 0 : keys.length;
+  if (leader.locks.heldCount(request.txnId) + added > LOCKS_PER_TXN_MAX) {
+    return { kind: 'lockRefused', reason: 'tooMany' };
+  }
+  const job: LockJob = {
+    replica,
+    leader,
+    request,
+    cancellation,
+    keys,
+    skipped: new Set(),
+    changed: new Set(),
+    taken: [],
+    hasWaited: false,
+  };
+  if (request.wait === 'skip') return lockSkippingLocked(job);
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i];
+    if (key === undefined || takeNow(job, key)) continue;
+    if (request.wait === 'block') return lockSlow(job, i);
+    const { pending } = leader;
+    const holder = pending.writerOfKey(key, TS_MAX) ?? pending.readerOfKey(key);
+    const refusal = refuseNowait(job);
+    return retryWhenDecided(job, holder) ?? refusal;
+  }
+  return readLocked(job);
+}
+
+/**
+ * Waits for a schema change that requested the table's lock first. Then evaluates the request again from the start,
+ * because its schema version may be outdated.
+ */
+async function waitForSchema(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+  { fence, cancellation }: { readonly fence: Key; readonly cancellation: Cancellation | undefined },
+): Promise<RangeReply> {
+  reached('lock: waited for a schema change');
+  const { txnId, timeoutMs } = request;
+  const now = replica.host.env.clock.monotonicMs();
+  const deadlineMs = timeoutMs > 0 ? now + timeoutMs : Number.POSITIVE_INFINITY;
+  const wanted = { key: fence, txnId, strength: 'share' } as const;
+  const outcome = await waitInQueue(replica, leader, wanted, deadlineMs, cancellation);
+  if (outcome === 'timeout') return { kind: 'lockRefused', reason: 'timeout' };
+  if (outcome === 'cancelled') return GIVEN_UP;
+  return replica.handle(request, cancellation);
+}
+
+/** Returns the keys to lock: the rows, followed by the schema fences. Also claims each fence in the lock table. */
+function lockKeys(replica: Replica, request: LockRequest): readonly Key[] {
+  if (request.fenceLocks.length === 0) return request.keys;
+  const fences = request.fenceLocks.map((id) => {
+    const fence = replica.fences.keyOf(id);
+    replica.leaderState?.locks.claimTable(fence, tableSpan(id));
+    return fence;
+  });
+  return [...request.keys, ...fences];
+}
+
+interface LockJob {
+  readonly replica: Replica;
+  readonly leader: LeaderState;
+  readonly request: LockRequest;
+  readonly cancellation: Cancellation | undefined;
+  readonly keys: readonly Key[];
+  readonly skipped: Set<Key>;
+  /** For SKIP LOCKED: keys that were free but were not locked, because they are newer than the snapshot. */
+  readonly changed: Set<Key>;
+  /** The keys that this request has newly locked. */
+  readonly taken: Key[];
+  readonly hasWaited: boolean;
+  /** The result of validating the earlier reads on disk, and the memtable freeze count when that validation began. */
+  readonly disk?: { readonly isSame: boolean; readonly freezes: number };
+}
+
+function takeNow(job: LockJob, key: Key): boolean {
+  const { txnId, strength, inSpans } = job.request;
+  const { locks } = job.leader;
+  if (inSpans === true) return locks.tryAcquireInSpan(key, txnId, strength);
+  const isHeld = locks.holdsKey(key, txnId);
+  if (!locks.tryAcquire(key, txnId, strength)) return false;
+  if (isHeld) locks.noteRowKey(txnId, key);
+  else job.taken.push(key);
+  return true;
+}
+
+function refuseNowait(job: LockJob): RangeReply {
+  job.leader.locks.releaseKeys(job.request.txnId, job.taken);
+  return { kind: 'lockRefused', reason: 'notAvailable' };
+}
+
+/* ---------- NOWAIT and SKIP LOCKED ---------- */
+
+/**
+ * How long after a prepare record was created NOWAIT and SKIP LOCKED still wait for its decision. The decision normally
+ * takes one round trip, and the client may already have been told that the transaction committed.
+ */
+const DECIDED_WITHIN_MS = 500;
+
+/** Implements SKIP LOCKED: goes through the keys in order, and locks free ones until `limitRows` is reached. */
+function lockSkippingLocked(job: LockJob): MaybePromise<RangeReply> {
+  const { replica, leader, request, keys } = job;
+  const { txnId, strength, limitRows, readTs } = request;
+  const limit = limitRows > 0 ? limitRows : Number.POSITIVE_INFINITY;
+  let tried = 0;
+  for (let granted = 0; tried < keys.length && granted < limit; tried++) {
+    const key = keys[tried];
+    if (key === undefined) break;
+    const writer = leader.pending.writerOfKey(key, TS_MAX);
+    if (writer !== undefined || !leader.locks.isFree(key, txnId, strength)) {
+      const again = retryWhenDecided(job, writer ?? leader.pending.readerOfKey(key));
+      if (again !== undefined) return again;
+      job.skipped.add(key);
+    } else if ((replica.host.mvcc.newest(key)?.ts ?? TS_ZERO) > readTs) job.changed.add(key);
+    else if (takeNow(job, key)) granted++;
+  }
+  return readLocked({ ...job, keys: keys.slice(0, tried) });
+}
+
+/**
+ * If `holder` is a recent prepare record, waits briefly for its decision and then evaluates the request again.
+ * Otherwise returns undefined.
+ */
+function retryWhenDecided(
+  { replica, request, cancellation }: LockJob,
+  holder: PendingCommit | undefined,
+): Promise<RangeReply> | undefined {
+  if (holder?.isPrepare !== true) return undefined;
+  const { clock, scheduler } = replica.host.env;
+  const leftMs = holder.sinceMs + DECIDED_WITHIN_MS - clock.monotonicMs();
+  if (leftMs <= 0) return undefined;
+  const decided = new Promise<void>((resolve) => {
+    const timer = scheduler.after(leftMs, resolve);
+    void replica.waitForHolder(holder).then(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
+  return decided.then(() => replica.handle(request, cancellation));
+}
+
+/* ---------- waiting in lock queues ---------- */
+
+/** Locks the keys from index `first` on, waiting in the queue of each key that is not free. */
+async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
+  const { leader, request, keys, replica } = job;
+  const deadline =
+    request.timeoutMs > 0
+      ? replica.host.env.clock.monotonicMs() + request.timeoutMs
+      : Number.POSITIVE_INFINITY;
+  for (let i = first; i < keys.length; i++) {
+    const key = keys[i];
+    if (job.cancellation?.isCancelled === true) return GIVEN_UP;
+    if (key === undefined || takeNow(job, key)) continue;
+    const { txnId, strength } = request;
+    const wanted = { key, txnId, strength };
+    const wasHeld = leader.locks.holdsKey(key, txnId);
+    const outcome = await waitInQueue(replica, leader, wanted, deadline, job.cancellation);
+    if (outcome === 'timeout') return { kind: 'lockRefused', reason: 'timeout' };
+    if (outcome === 'cancelled') return GIVEN_UP;
+    if (leader.isClosed) return notLeader(replica);
+    // A split may have ended this wait without granting the lock, or moved some remaining keys to the other half.
+    const isSame = request.generation === replica.state.descriptor.generation;
+    if (!isSame || !leader.locks.holdsKey(key, txnId)) return moved(replica);
+    if (request.inSpans !== true) leader.locks.noteRowKey(txnId, key);
+    else if (!wasHeld) leader.locks.noteSpanKey(txnId, key);
+    job.taken.push(key);
+  }
+  // Recheck the leader's state. A lock granted after a split, leadership transfer or merge freeze was proposed does not
+  // pass to the next leader, so it must not be reported.
+  return readAgain({ ...job, hasWaited: true });
+}
+
+export interface WantedLock {
+  readonly key: Key;
+  readonly txnId: TxnId;
+  readonly strength: LockStrength;
+}
+
+/** Waits in a lock's queue until the lock is granted, the monotonic deadline passes, or the request is cancelled. */
+export function waitInQueue(
+  replica: Replica,
+  leader: LeaderState,
+  { key, txnId, strength }: WantedLock,
+  deadlineMs: number,
+  cancellation: Cancellation | undefined,
+): Promise<'granted' | 'timeout' | 'cancelled'> {
+  if (cancellation?.isCancelled === true) return Promise.resolve('cancelled');
+  replica.host.env.counters.lockWaits++;
+  return new Promise((resolve) => {
+    const finish = (outcome: 'granted' | 'timeout' | 'cancelled'): void => {
+      timer?.cancel();
+      cancellation?.offCancel(onCancel);
+      resolve(outcome);
+    };
+    const wait = leader.locks.wait(key, txnId, strength, () => finish('granted'));
+    const leave = (outcome: 'timeout' | 'cancelled'): void => {
+      wait.cancel();
+      finish(outcome);
+    };
+    const onCancel = (): void => leave('cancelled');
+    const remaining = deadlineMs - replica.host.env.clock.monotonicMs();
+    const timer =
+      remaining === Number.POSITIVE_INFINITY
+        ? undefined
+        : replica.host.env.scheduler.after(Math.max(0, remaining), () => leave('timeout'));
+    cancellation?.onCancel(onCancel);
+    // This wait may close a cycle that includes a reservation.
+    leader.reservations.recheck();
+  });
+}
+
+/** Waits for pending writes to the locked keys, and then reads their newest values. Starts over after every wait. */
+function readLocked(job: LockJob): MaybePromise<RangeReply> {
+  const { replica, leader, request } = job;
+  const holder = findBlockingCommit(job);
+  if (holder !== undefined) return readAfter(job, holder);
+  // The fences' timestamps count toward `newestTs`, so that the snapshot advances past the schema change that the
+  // statement was planned with.
+  let newestTs = TS_ZERO;
+  for (const { tableId, version } of request.fences) {
+    const fence = replica.fences.newestFence(tableId);
+    if (fence.version !== version) {
+      return { kind: 'schemaMismatch', tableId, foundVersion: fence.version };
+    }
+    if (fence.ts > newestTs) newestTs = fence.ts;
+  }
+  const { mvcc, hlc } = replica.host;
+  const rows: { value: Uint8Array | undefined; isGranted: boolean }[] = [];
+  let bytes = 0;
+  for (const key of job.keys) {
+    if (job.skipped.has(key)) {
+      rows.push({ value: undefined, isGranted: false });
+      continue;
+    }
+    const newest = mvcc.newest(key);
+    if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
+    rows.push({ value: newest?.value, isGranted: !job.changed.has(key) });
+    bytes += key.length + (newest?.value?.length ?? 0);
+    if (request.isAhead === true && bytes > AHEAD_BYTES_MAX) return refuseNowait(job);
+  }
+  for (const key of request.alsoRead) {
+    const newest = mvcc.newest(key);
+    if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
+    rows.push({ value: newest?.value, isGranted: true });
+  }
+  hlc.forward(request.readTs);
+  const now = hlc.read();
+  // A table lock always advances the snapshot to now, so that a schema change sees every earlier write to the table.
+  if (request.fenceLocks.length > 0) newestTs = now;
+  const isMoving = newestTs > request.readTs || request.isOpening;
+  // RANGE-1: the read ceiling must cover the snapshot. Otherwise a newer leader could have overwritten these rows at or
+  // below it.
+  const snapshot = isMoving ? now : request.readTs;
+  if (!replica.admitSnapshot(leader, snapshot)) {
+    const raised = raiseCeiling(replica, leader, snapshot);
+    return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
+  }
+  if (isMoving && request.revalidate.length > 0) {
+    const asked = { reads: request.revalidate, fromTs: request.readTs };
+    const reads = unsettledReads(replica, leader.pending, asked);
+    for (const span of reads) {
+      const writer = leader.pending.invalidatorOf(span, TS_MAX);
+      if (writer !== undefined) return readAfter(job, writer);
+    }
+    const fences = replica.fences.tablesOf(request.revalidate);
+    for (const fence of replica.fences.spansOf(fences)) {
+      const changing = leader.pending.writerOfSpan(fence, TS_MAX);
+      if (changing !== undefined) return replica.waitForHolder(changing).then(() => readAgain(job));
+    }
+    const freezes = mvcc.freezeCount();
+    const same = validateReads(job, reads, fences);
+    if (isPromise(same)) {
+      return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
+    }
+    const changedKey = same ? undefined : changedKeyOf(replica, reads, request.readTs);
+    return locked(job, { rows, newestTs, hlc: now, isRevalidated: same, changedKey });
+  }
+  return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
+}
+
+/** Waits for a pending commit, and then reads again. NOWAIT waits only briefly for a prepare record. */
+function readAfter(job: LockJob, holder: PendingCommit): MaybePromise<RangeReply> {
+  const isLong = job.request.wait === 'nowait' && holder.isPrepare;
+  if (isLong) return retryWhenDecided(job, holder) ?? refuseNowait(job);
+  return job.replica.waitForHolder(holder).then(() => readAgain({ ...job, hasWaited: true }));
+}
+
+/**
+ * Validates the transaction's earlier reads in this range. The disk is read at most once: any later write is either in
+ * flight, and has been waited for, or in a memtable.
+ */
+function validateReads(
+  { replica, request: { readTs }, disk }: LockJob,
+  reads: readonly Span[],
+  fences: readonly number[],
+): MaybePromise<boolean> {
+  if (readTs < replica.state.threshold) return false;
+  if (disk === undefined) return areUnchanged(replica, { reads, fences }, readTs);
+  if (!disk.isSame || !memtablesHaveAllSince(replica.host.mvcc, disk.freezes)) return false;
+  return areStillUnchanged(replica, { reads, fences }, readTs);
+}
+
+function readAgain(job: LockJob): MaybePromise<RangeReply> {
+  const { replica, leader, request } = job;
+  if (leader.isClosed || leader.isTransferring) return notLeader(replica);
+  if (request.generation !== replica.state.descriptor.generation) return moved(replica);
+  if (!leader.isOpen) return leader.whenChanged().then(() => readAgain(job));
+  return readLocked(job);
+}
+
+/**
+ * Returns a transaction that the locking read must wait for: one with an undecided or unpublished write to a key that
+ * is being read.
+ */
+function findBlockingCommit(job: LockJob): PendingCommit | undefined {
+  const { pending } = job.leader;
+  if (pending.size === 0) return undefined;
+  for (const key of job.keys) {
+    if (job.skipped.has(key)) continue;
+    const holder = pending.writerOfKey(key, TS_MAX);
+    if (holder !== undefined) return holder;
+  }
+  for (const key of job.request.alsoRead) {
+    const holder = pending.writerOfKey(key, TS_MAX);
+    if (holder !== undefined) return holder;
+  }
+  for (const { tableId } of job.request.fences) {
+    const holder = pending.writerOfKey(job.replica.fences.keyOf(tableId), TS_MAX);
+    if (holder !== undefined) return holder;
+  }
+  // A table lock also waits for prepared transactions that use the table without holding locks, so that the schema
+  // change is ordered after them.
+  for (const tableId of job.request.fenceLocks) {
+    const holder = pending.readerOfKey(job.replica.fences.keyOf(tableId));
+    if (holder !== undefined) return holder;
+  }
+  return undefined;
+}
+
+interface Found {
+  readonly rows: readonly { value: Uint8Array | undefined; isGranted: boolean }[];
+  readonly newestTs: Timestamp;
+  readonly hlc: Timestamp;
+  readonly isRevalidated: boolean;
+  readonly changedKey?: Key | undefined;
+}
+
+function locked(job: LockJob, found: Found): RangeReply {
+  const { rows, newestTs, hlc, isRevalidated } = found;
+  const { replica, leader, request } = job;
+  for (const id of request.fenceLocks)
+    leader.locks.noteExplicitFenceLock(request.txnId, replica.fences.keyOf(id));
+  const isGather = request.isOpening && isGatherWith(job);
+  return {
+    kind: 'locked',
+    grant: grantOf(job),
+    rows,
+    newestTs,
+    hlc,
+    isRevalidated,
+    isGather,
+    hasWaited: job.hasWaited,
+    changedKey: found.changedKey,
+  };
+}
+
+/**
+ * Returns whether the reply counts as a gather. Must be called in the same synchronous step that read the reply's HLC,
+ * so that the clock ceiling covers that value (CLOCK-1).
+ */
+function isGatherWith({ replica, request }: LockJob): boolean {
+  const { clock } = replica.host;
+  return clock.isMajorityWith(txnNode(request.txnId)) && clock.reading() !== undefined;
+}
+
+function grantOf({ replica, leader, request }: LockJob): LockGrant {
+  const { rangeId, generation } = replica.state.descriptor;
+  const { term, epoch } = leader.locks.nameOf(request.txnId);
+  return { rangeId, generation, term, epoch };
+}
+
+export function releaseLocks(leader: LeaderState, request: ReleaseRequest): RangeReply {
+  leader.release(request.txnId);
+  return { kind: 'done' };
+}
+
+/**
+ * Releases or downgrades locks for ROLLBACK TO SAVEPOINT. The locks in this range are released even if the reply is
+ * `moved`.
+ */
+export function unlockKeys(
+  replica: Replica,
+  { locks }: LeaderState,
+  { txnId, keys, weakened, fences, endsSpans, generation }: UnlockRequest,
+): RangeReply {
+  if (endsSpans === true) locks.unlockSpans(txnId);
+  locks.unlock(txnId, [...keys, ...fences.map((id) => replica.fences.keyOf(id))]);
+  for (const { key, strength } of weakened) locks.weaken(txnId, key, strength);
+  const isAll = generation === 0 || generation === replica.state.descriptor.generation;
+  return isAll ? { kind: 'done' } : moved(replica);
+}
+
+/** Returns whether the transaction has held the locks of this grant without a break (TXN-6). */
+export function isGrantValid(leader: LeaderState, grant: LockGrant, txnId: TxnId): boolean {
+  return grant.epoch === 0 || isBroken('TXN-6') || leader.locks.knowsEpoch(txnId, grant);
+}
+
+export function checkGrant(
+  replica: Replica,
+  leader: LeaderState,
+  request: CheckGrantRequest,
+): MaybePromise<RangeReply> {
+  const answer = (): RangeReply => {
+    if (isGrantValid(leader, request.grant, request.txnId)) return { kind: 'done' };
+    return { kind: 'refused', reason: 'lockLost', descriptors: [] };
+  };
+  // Without a lease, commit a no-op entry to prove that this node is still the leader.
+  return replica.hasLease(leader) ? answer() : whenApplied(replica, leader, answer);
+}
+
+export function blockersOf(leader: LeaderState, request: BlockersRequest): RangeReply {
+  const { txnId, all, inCycleWith } = request;
+  const { locks, lockJobs, reservations } = leader;
+  if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith);
+  const isWaiting = lockJobs.has(txnId);
+  const reply = { kind: 'blockers', isWaiting, blockers: locks.blockersOf(txnId) } as const;
+  if (all === undefined) return reply;
+  const reservationWaits = reservations.waitsOf(all);
+  const unknown = all.filter((each) => !lockJobs.has(each));
+  return { ...reply, all: { waits: locks.waitsOf(all), reservationWaits, unknown } };
+}

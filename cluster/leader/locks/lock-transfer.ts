@@ -1,0 +1,113 @@
+/**
+ * Passes row locks from one leader to the next on a leadership transfer, a split or a merge (TXN-6). A transfer and a
+ * split carry the locks in their log entry. Both ranges of a merge are led by the same node, so the locks are passed in
+ * memory, and the right range keeps its own until it is removed.
+ */
+import type { TxnId } from '../../../src/base/ids.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { isFenceKey, tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { fenceBefore } from '../../replica/apply.ts';
+import type { TransferredLocks } from '../../replica/transferred-locks.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { LeaderState } from '../leader-state.ts';
+import type { MovedFence } from './lock-table.ts';
+
+/**
+ * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns
+ * delays the queue by no more than this.
+ */
+const QUEUE_PLACE_MS = 1000;
+
+export function locksForSuccessor(leader: LeaderState): TransferredLocks {
+  return leader.locks.exportAll(endingTxns(leader));
+}
+
+export function locksRightOf(leader: LeaderState, range: Span, at: Key): TransferredLocks {
+  const key = fenceBefore(at, range.start);
+  const fence = key === undefined ? undefined : { key, as: at };
+  return leader.locks.exportRightHalf(at, range, endingTxns(leader), fence);
+}
+
+/**
+ * Returns the locks of the right range of a merge, for the merged range to take over. Locks granted after the right
+ * range was frozen are never reported to a gateway.
+ */
+export function locksForMerge(right: LeaderState, halves: readonly [Span, Span]): TransferredLocks {
+  return right.locks.exportAll(endingTxns(right), sharedFence(halves));
+}
+
+/**
+ * Returns whether the locks on a table's two schema fences allow a merge, which turns them into one fence. Either
+ * neither fence is claimed, or one transaction holds both exclusively. A transaction that has locked only one would
+ * otherwise bypass the row locks in the other half.
+ */
+export function canMergeFenceLocks(
+  [{ locks: left }, { locks: right }]: readonly [LeaderState, LeaderState],
+  halves: readonly [Span, Span],
+): boolean {
+  const fence = sharedFence(halves);
+  if (fence === undefined || !(left.isClaimed(fence.as) || right.isClaimed(fence.key))) return true;
+  const owner = left.ownerOf(fence.as);
+  return owner !== undefined && owner === right.ownerOf(fence.key);
+}
+
+function sharedFence([left, right]: readonly [Span, Span]): MovedFence | undefined {
+  const as = fenceBefore(right.start, left.start);
+  return as === undefined || as === right.start ? undefined : { key: right.start, as };
+}
+
+/**
+ * Returns the transactions whose locks need not be transferred: those with a one-phase commit earlier in the log, and
+ * autocommit row programs that are waiting here.
+ */
+function endingTxns(leader: LeaderState): ReadonlySet<TxnId> {
+  const ending = new Set(leader.passing.keys());
+  for (const { isPrepare, txnId } of leader.pending.values()) {
+    if (!isPrepare && txnId !== undefined) ending.add(txnId);
+  }
+  return ending;
+}
+
+/**
+ * Installs transferred locks in the leader's lock table. Called at the start of a term, or with `halves` right after a
+ * merge is applied and before any request is served.
+ */
+export function installTransferredLocks(
+  replica: Replica,
+  leader: LeaderState,
+  handed: TransferredLocks,
+  halves?: readonly [Span, Span],
+): void {
+  const { locks } = leader;
+  const { start } = replica.state.descriptor;
+  const tableOf = (key: Key): Span | undefined => {
+    const table = isFenceKey(key, start) ? tableIdOf(key) : undefined;
+    return table === undefined ? undefined : tableSpan(table);
+  };
+  if (halves === undefined) locks.adopt(handed, tableOf);
+  else locks.join(handed, halves, tableOf);
+  const { held, places } = handed;
+  if (held.length + places.length === 0) return;
+  reached(
+    halves === undefined
+      ? 'lock: adopted by the next leader'
+      : 'merge: locks were transferred to the merged range',
+  );
+  if (places.length > 0) {
+    replica.host.env.scheduler.after(QUEUE_PLACE_MS, () => locks.dropPlaces(places));
+  }
+  // The census releases the locks of transactions that have ended meanwhile, and tells the other transactions' gateways
+  // where their locks are now.
+  takeCensus(replica, leader, locks.lastEpoch);
+}
+
+/**
+ * Asks the gateways whether the transactions with lock epoch numbers up to `upToEpoch` are still running
+ * (lock-census.ts).
+ */
+export function takeCensus(replica: Replica, leader: LeaderState, upToEpoch: number): void {
+  for (const [gateway, txnIds] of leader.locks.txnsUpTo(upToEpoch)) {
+    replica.host.takeCensus(gateway, replica.rangeId, txnIds);
+  }
+}

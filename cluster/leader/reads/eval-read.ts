@@ -1,0 +1,376 @@
+/**
+ * Evaluates reads at the leader of a range.
+ *
+ * A latest read (TXN-3, `ts` is 0) returns the newest applied state. It needs the lease, and waits for overlapping
+ * writes that are prepared, in flight or gathering. The read takes effect in the synchronous step in which these checks
+ * pass. Rows that must come from disk are read at that step's HLC value, and every later write gets a higher timestamp.
+ *
+ * A snapshot read (TXN-2, TXN-4) forwards the HLC to its timestamp, and waits for writes that are prepared or in flight
+ * at or below it. It needs no lease, but the read ceiling must cover its timestamp. The reply says whether the whole
+ * range is closed at that timestamp, which allows follower reads.
+ *
+ * A transaction's first read can also take its snapshot here (TXN-1). If the gateway and this node are a majority of
+ * the acceptors, the snapshot is this node's clock, forwarded to the gateway's.
+ */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { isExistenceCheck, spanCovers } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_MAX } from '../../../src/base/timestamp.ts';
+import type { TableFence } from '../../../src/base/kv/kv-client.ts';
+import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
+import type {
+  GetRequest,
+  LogPosition,
+  RangeReply,
+  RevalidateRequest,
+  ScanRequest,
+} from '../../protocol/requests.ts';
+import { isRead } from '../../protocol/requests.ts';
+import { unsettledReads } from '../commit/filtered-reads.ts';
+import { moved } from '../replies.ts';
+import type { LeaderState } from '../leader-state.ts';
+import type { PendingCommit } from '../commit/pending-writes.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { ReadAt } from '../../replica/state-read.ts';
+import { ifStillReadable, keysAt, rowsAt } from '../../replica/state-read.ts';
+
+/**
+ * Takes the transaction's snapshot and performs its first read. From then on the request is an ordinary snapshot read,
+ * and keeps that timestamp however long it waits.
+ */
+export function takeSnapshotAndRead(
+  replica: Replica,
+  { openedBy, ...request }: GetRequest | ScanRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> {
+  const { clock, hlc } = replica.host;
+  hlc.forward(request.ts);
+  const isGather = openedBy !== undefined && clock.isMajorityWith(openedBy);
+  const openedAt = isGather ? clock.reading() : undefined;
+  const ts = openedAt ?? request.ts;
+  return thenMaybe(replica.handle({ ...request, ts }, cancellation), (reply) => {
+    return isRead(reply) ? { ...reply, openedAt } : reply;
+  });
+}
+
+export function readKeys(
+  replica: Replica,
+  leader: LeaderState,
+  request: GetRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> {
+  const { keys, fences } = request;
+  for (const key of keys) if (!replica.owns(key)) return moved(replica);
+  const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
+  const blocked = admitRead(replica, leader, request.ts, fences, {
+    pending: (upTo) => firstWriter(leader, keys, upTo),
+    isGuarded: () => keys.some((key) => leader.guard.blocksKey(key)),
+    isNonTransactional: request.isNonTransactional,
+  });
+  if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
+  return keysAt(replica, request, readAt(replica, leader, request.ts));
+}
+
+export function readSpan(
+  replica: Replica,
+  leader: LeaderState,
+  request: ScanRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> {
+  const { span, fences } = request;
+  if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
+  const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
+  const blocked = admitRead(replica, leader, request.ts, fences, {
+    pending: (upTo) => leader.pending.writerOfSpan(span, upTo),
+    isGuarded: () => leader.guard.blocksSpan(span),
+  });
+  if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
+  return rowsAt(replica, request, readAt(replica, leader, request.ts));
+}
+
+/**
+ * Returns the timestamp at which to read, and the closed log position if there is one. Must be called in the
+ * synchronous step that admitted the read.
+ */
+function readAt(replica: Replica, leader: LeaderState, ts: Timestamp): ReadAt {
+  if (ts === 0) return { ts: replica.host.hlc.read(), closedBehind: undefined };
+  return { ts, closedBehind: closedPositionFor(replica, leader, ts) };
+}
+
+/**
+ * Returns the applied log position if the range is closed at `ts`, or undefined if a write at or below `ts` is still
+ * pending (TXN-16). The caller must have ruled out new writes at or below `ts`, for example by admitting a snapshot
+ * read at it.
+ */
+export function closedPositionFor(
+  replica: Replica,
+  leader: LeaderState,
+  ts: Timestamp,
+): LogPosition | undefined {
+  if (leader.pending.hasAtOrBelow(ts)) return undefined;
+  const { appliedIndex: index, appliedTerm: term } = replica.state;
+  return { index, term };
+}
+
+/**
+ * Checks whether anything in the spans has changed in (`fromTs`, `toTs`]. The request is admitted like a snapshot read
+ * at `toTs`.
+ */
+export function revalidate(
+  replica: Replica,
+  leader: LeaderState,
+  request: RevalidateRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> {
+  const { fromTs, toTs } = request;
+  for (const span of request.spans) {
+    if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
+  }
+  // Check the schema fences too. After a schema change such as TRUNCATE, the table's rows may be under different keys.
+  const fences = replica.fences.tablesOf(request.spans);
+  const reads = unsettledReads(replica, leader.pending, { reads: request.spans, fromTs });
+  const spans = [...reads, ...replica.fences.spansOf(fences)];
+  const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
+  const blocked = admitRead(replica, leader, toTs, [], {
+    pending: (upTo) => firstSpanWriter(leader, spans, upTo),
+    isGuarded: () => false,
+  });
+  if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
+  if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
+  const same = areUnchanged(replica, { reads, fences }, fromTs);
+  const reply = thenMaybe(same, (isSame) => {
+    const holds = isSame && rowsExistAt(replica.host.mvcc, request.spans, toTs);
+    return thenMaybe(holds, (isValid): RangeReply => {
+      const changedKey = isValid ? undefined : changedKeyOf(replica, reads, fromTs);
+      return { kind: 'revalidated', isUnchanged: isValid, changedKey };
+    });
+  });
+  return ifStillReadable(replica, fromTs, reply);
+}
+
+/**
+ * Returns whether the rows under an existence check exist at `ts`. The caller has already verified that they exist in
+ * the newest state.
+ */
+function rowsExistAt(mvcc: Mvcc, spans: readonly Span[], ts: Timestamp): MaybePromise<boolean> {
+  const changed = spans.filter((span) => {
+    return isExistenceCheck(span) && (mvcc.newest(span.start)?.ts ?? TS_MAX) > ts;
+  });
+  if (changed.length === 0) return true;
+  const values = changed.map(async ({ start }) => mvcc.get(start, ts));
+  return Promise.all(values).then((rows) => rows.every((row) => row !== undefined));
+}
+
+/** The spans that a transaction has read, and the ids of the tables whose schema it relied on. */
+interface ReadSet {
+  readonly reads: readonly Span[];
+  readonly fences: readonly number[];
+}
+
+/**
+ * Returns whether reads made at `fromTs` are still valid: no row has changed, and no schema change has invalidated
+ * them.
+ */
+export function areUnchanged(
+  replica: Replica,
+  { reads, fences }: ReadSet,
+  fromTs: Timestamp,
+): MaybePromise<boolean> {
+  if (!replica.fences.areReadsValid(fences, fromTs)) return false;
+  return thenMaybe(isUnchanged(replica, replica.fences.rowsIn(reads), fromTs), (same) => {
+    return same && replica.fences.areReadsValid(fences, fromTs);
+  });
+}
+
+/**
+ * Returns whether no key in the spans has a version above `fromTs`. A version above the caller's new snapshot also
+ * counts as a change. That is conservative, but rare.
+ */
+function isUnchanged(
+  replica: Replica,
+  spans: readonly Span[],
+  fromTs: Timestamp,
+): MaybePromise<boolean> {
+  const { mvcc } = replica.host;
+  for (let i = 0; i < spans.length; i++) {
+    const span = spans[i];
+    if (span === undefined) break;
+    if (isExistenceCheck(span)) {
+      if (!rowExists(mvcc, span)) return false;
+      continue;
+    }
+    const newer = mvcc.hasNewer(span, fromTs);
+    if (isPromise(newer)) return isUnchangedSlow(replica, spans.slice(i), fromTs, newer);
+    if (newer) return false;
+  }
+  return true;
+}
+
+/**
+ * Continues a validation that has to read the disk, and then rechecks the memtables for writes applied meanwhile.
+ * `first` resolves to whether the first span has a newer version.
+ */
+async function isUnchangedSlow(
+  replica: Replica,
+  spans: readonly Span[],
+  fromTs: Timestamp,
+  first: Promise<boolean>,
+): Promise<boolean> {
+  const { mvcc } = replica.host;
+  const freezes = mvcc.freezeCount();
+  if (await first) return false;
+  for (const span of spans.slice(1)) {
+    if (!isExistenceCheck(span) && (await mvcc.hasNewer(span, fromTs))) return false;
+  }
+  return (
+    memtablesHaveAllSince(mvcc, freezes) &&
+    spans.every((span) => isUnchangedInMemory(mvcc, span, fromTs))
+  );
+}
+
+/**
+ * Returns whether the memtables still hold every write applied since the freeze count was `freezes`. Such a write can
+ * leave memory only with the second freeze after that.
+ */
+export function memtablesHaveAllSince(mvcc: Mvcc, freezes: number): boolean {
+  return mvcc.freezeCount() <= freezes + 1;
+}
+
+/**
+ * Rechecks reads that have already been validated on disk, against the memtables and the schema fences. The caller must
+ * have checked `memtablesHaveAllSince`.
+ */
+export function areStillUnchanged(
+  { host: { mvcc }, fences: cache }: Replica,
+  { reads, fences }: ReadSet,
+  fromTs: Timestamp,
+): boolean {
+  const isSame = cache.rowsIn(reads).every((span) => isUnchangedInMemory(mvcc, span, fromTs));
+  return isSame && cache.areReadsValid(fences, fromTs);
+}
+
+/**
+ * Returns a changed key of the first read that a write since `fromTs` has invalidated, to explain a failed validation.
+ * Only the memtables are searched, so an old change gives undefined.
+ */
+export function changedKeyOf(
+  { host: { mvcc } }: Replica,
+  reads: readonly Span[],
+  fromTs: Timestamp,
+): Key | undefined {
+  const read = reads.find((span) => !isUnchangedInMemory(mvcc, span, fromTs));
+  if (read === undefined || isExistenceCheck(read)) return read?.start;
+  return mvcc.firstNewerInMemory(read, fromTs);
+}
+
+/** Rechecks one span after its validation on disk. Any write applied since then is in a memtable. */
+function isUnchangedInMemory(mvcc: Mvcc, span: Span, fromTs: Timestamp): boolean {
+  return isExistenceCheck(span) ? rowExists(mvcc, span) : !mvcc.newerInMemory(span, fromTs);
+}
+
+/** Validates an existence check, which requires only that the key's newest version is not a deletion (TXN-18). */
+function rowExists(mvcc: Mvcc, { start }: Span): boolean {
+  return isBroken('TXN-18') || mvcc.newest(start)?.value !== undefined;
+}
+
+interface ReadTarget {
+  readonly pending: (upTo: Timestamp) => PendingCommit | undefined;
+  readonly isGuarded: () => boolean;
+  readonly isNonTransactional?: boolean | undefined;
+}
+
+/**
+ * Checks whether a read may proceed. Returns undefined if so, and the read must then start in the same synchronous
+ * step. Returns a promise if the caller must wait and start over, or a reply if the read is refused.
+ */
+function admitRead(
+  replica: Replica,
+  leader: LeaderState,
+  ts: Timestamp,
+  fences: readonly TableFence[],
+  target: ReadTarget,
+): Promise<void> | RangeReply | undefined {
+  if (ts === 0) return admitLatest(replica, leader, fences, target);
+  replica.host.hlc.forward(ts);
+  if (ts < replica.state.threshold) return { kind: 'tooOld' };
+  if (!replica.admitSnapshot(leader, ts)) {
+    return raiseCeiling(replica, leader, ts);
+  }
+  const holder = target.pending(ts) ?? fenceWriter(replica, leader, fences, ts);
+  if (isBroken('TXN-4')) return undefined;
+  return holder === undefined ? undefined : replica.waitForHolder(holder);
+}
+
+/**
+ * Raises the read ceiling to cover `ts`. Returns a promise after which the caller starts over, or an `unavailable`
+ * reply if the entry cannot be proposed.
+ */
+export function raiseCeiling(
+  replica: Replica,
+  leader: LeaderState,
+  ts: Timestamp,
+): Promise<void> | RangeReply {
+  reached('read: waited for the read ceiling to rise');
+  if (replica.extendCeilingTo(leader, ts)) return leader.whenChanged();
+  return { kind: 'unavailable', reason: 'its Raft log is not accepting entries' };
+}
+
+function admitLatest(
+  replica: Replica,
+  leader: LeaderState,
+  fences: readonly TableFence[],
+  target: ReadTarget,
+): Promise<void> | RangeReply | undefined {
+  if (!replica.hasLease(leader)) {
+    reached('lease: a latest read was refused');
+    return { kind: 'unavailable', reason: 'its leader has no valid lease' };
+  }
+  if (target.isGuarded()) return leader.guard.whenUnguarded();
+  const holder = target.pending(TS_MAX) ?? fenceWriter(replica, leader, fences, TS_MAX);
+  if (holder !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(holder);
+  if (target.isNonTransactional !== true) leader.guard.noteRead();
+  return undefined;
+}
+
+function fenceWriter(
+  replica: Replica,
+  leader: LeaderState,
+  fences: readonly TableFence[],
+  upTo: Timestamp,
+): PendingCommit | undefined {
+  if (leader.pending.size === 0) return undefined;
+  for (const { tableId } of fences) {
+    const holder = leader.pending.writerOfKey(replica.fences.keyOf(tableId), upTo);
+    if (holder !== undefined) return holder;
+  }
+  return undefined;
+}
+
+function firstWriter(
+  leader: LeaderState,
+  keys: readonly Key[],
+  upTo: Timestamp,
+): PendingCommit | undefined {
+  for (const key of keys) {
+    const holder = leader.pending.writerOfKey(key, upTo);
+    if (holder !== undefined) return holder;
+  }
+  return undefined;
+}
+
+function firstSpanWriter(
+  leader: LeaderState,
+  spans: readonly Span[],
+  upTo: Timestamp,
+): PendingCommit | undefined {
+  for (const span of spans) {
+    const holder = leader.pending.invalidatorOf(span, upTo);
+    if (holder !== undefined) return holder;
+  }
+  return undefined;
+}

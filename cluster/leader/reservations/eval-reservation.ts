@@ -1,0 +1,141 @@
+/**
+ * Evaluates a read that carries a reservation (TXN-22).
+ *
+ * The read waits first and chooses its timestamp afterwards. If it is the transaction's first
+ * read, it then takes the snapshot as usual. Otherwise it reads at the leader's clock if the data is newer than the
+ * snapshot, and the gateway tries to move the snapshot there (TXN-13). Either way it is an ordinary snapshot read.
+ */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import { must } from '../../../src/base/assert.ts';
+import { lazy } from '../../../src/base/lazy.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { intersectSpans, pointSpan, spanCovers } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_MAX } from '../../../src/base/timestamp.ts';
+import { tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { attempt } from '../../../src/base/kv/read-filter.ts';
+import type { GetRequest, RangeReply, Reservation, ScanRequest } from '../../protocol/requests.ts';
+import { isRead } from '../../protocol/requests.ts';
+import { coveredPart, readWaitMaxMs } from '../../protocol/reservations.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { LeaderState } from '../leader-state.ts';
+import { moved } from '../replies.ts';
+import type { Claim, ClaimFilter, ClaimedKeys } from './reservation-claims.ts';
+import { claimedKeys, hasKey } from './reservation-claims.ts';
+
+type Read = GetRequest | ScanRequest;
+
+export async function reserveAndRead(
+  replica: Replica,
+  leader: LeaderState,
+  request: Read,
+  cancellation: Cancellation | undefined,
+): Promise<RangeReply> {
+  const reservation = must(request.reservation);
+  const { txnId, mode, timeoutMs, hasSnapshot } = reservation;
+  const { reservations } = leader;
+  if (mode === 'active') {
+    reservations.noteProgress(txnId);
+    return { kind: 'done' };
+  }
+  const spans = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
+  if (!spans.every((span) => spanCovers(replica.state.descriptor, span))) return moved(replica);
+  const { span, keys, filter } = keysOf(replica, request, reservation);
+  const waitMaxMs = readWaitMaxMs(timeoutMs);
+  const idleMaxMs = timeoutMs;
+  const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
+  const { clock } = replica.host.env;
+  const sinceMs = clock.monotonicMs();
+  const queued = reservations.acquire(claim, cancellation);
+  if (queued !== undefined) await queued;
+  const waitedMs = queued === undefined ? 0 : Math.max(1, Math.ceil(clock.monotonicMs() - sinceMs));
+  const deciding = whenDecided(replica, leader, claim);
+  if (deciding !== undefined) await deciding;
+  // Later reads of a reserved table do not come here, so the snapshot must be fresh for all of it.
+  const claimed = keys === undefined ? [span] : spans;
+  const ts = hasSnapshot ? freshTimestamp(replica, leader, claimed, request.ts) : request.ts;
+  const openedBy = hasSnapshot ? undefined : request.openedBy;
+  const plain = { ...request, ts, openedBy, reservation: undefined };
+  const reply = await replica.handle(plain, cancellation);
+  if (!isRead(reply)) {
+    reservations.remove(claim);
+    return reply;
+  }
+  if (request.kind === 'scan' && reply.kind !== 'values' && !reservation.isWholeTable) {
+    reservations.narrow(claim, coveredPart(request.span, reply.resume, request.reverse));
+  }
+  return { ...reply, openedAt: hasSnapshot ? ts : reply.openedAt, waitedMs };
+}
+
+function keysOf(
+  replica: Replica,
+  request: Read,
+  { isWholeTable, filter }: Reservation,
+): ClaimedKeys {
+  const read =
+    request.kind === 'get'
+      ? claimedKeys(new Map(request.keys.map((key) => [key, undefined])))
+      : { span: request.span, keys: undefined, filter: undefined };
+  const tableId = isWholeTable ? tableIdOf(read.span.start) : undefined;
+  if (tableId === undefined) return { ...read, filter: filter && claimFilterOf(replica, filter) };
+  const span = intersectSpans(tableSpan(tableId), replica.state.descriptor) ?? read.span;
+  return { span, keys: undefined, filter: undefined };
+}
+
+/** A filter that cannot be decoded or fails matches every row. */
+function claimFilterOf(
+  { host }: Replica,
+  { id, bytes }: NonNullable<Reservation['filter']>,
+): ClaimFilter {
+  const decoded = lazy(() => ({ matcher: attempt(() => host.decodeFilter(bytes)) }));
+  const matches: ClaimFilter['matches'] = (key, written) => {
+    const valuesOf = (each: Key): Uint8Array[] => {
+      return [host.mvcc.newest(each)?.value, written?.get(each)].filter(
+        (value) => value !== undefined,
+      );
+    };
+    const values = valuesOf(key);
+    if (values.length === 0) return undefined;
+    const { matcher } = decoded();
+    if (matcher === undefined) return true;
+    // An entry of a secondary index is judged by its row. That row is unknown if it lies in another range.
+    const passes = (value: Uint8Array): boolean => {
+      const rowKey = matcher.rowKeyOf(key, value);
+      if (rowKey === key) return matcher.matches(key, value);
+      const rows = valuesOf(rowKey);
+      return rows.length === 0 || rows.some((row) => matcher.matches(rowKey, row));
+    };
+    return attempt(() => values.some(passes)) ?? true;
+  };
+  return { id, matches };
+}
+
+/**
+ * Waits for the prepared transactions that write claimed keys. Their commit timestamps may be ahead of this node's
+ * clock, so a timestamp that was chosen now could miss their writes.
+ */
+function whenDecided(
+  replica: Replica,
+  { pending }: LeaderState,
+  claim: Claim,
+): Promise<unknown> | undefined {
+  const writers = [...pending.values()].filter(({ isPrepare, keys }) => {
+    return isPrepare && keys.some((key) => hasKey(claim, key));
+  });
+  if (writers.length === 0) return undefined;
+  return Promise.all(writers.map((holder) => replica.waitForHolder(holder)));
+}
+
+/** Returns the leader's clock if the spans have a write above `snapshot`, and otherwise `snapshot`. */
+function freshTimestamp(
+  { host: { hlc, mvcc } }: Replica,
+  { pending }: LeaderState,
+  spans: readonly Span[],
+  snapshot: Timestamp,
+): Timestamp {
+  hlc.forward(snapshot);
+  const isChanged = spans.some((span) => {
+    return pending.writerOfSpan(span, TS_MAX) !== undefined || mvcc.newerInMemory(span, snapshot);
+  });
+  return isChanged ? hlc.read() : snapshot;
+}

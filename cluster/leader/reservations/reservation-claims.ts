@@ -1,0 +1,89 @@
+/** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22). */
+import type { TxnId } from '../../../src/base/ids.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter, spanContains, spansOverlap } from '../../../src/base/span.ts';
+import type { ReservationMode } from '../../../src/base/kv/read-advisor.ts';
+
+/** Two claims that share more keys than this conflict whatever their filters say. */
+const FILTERED_KEYS_MAX = 256;
+
+/** The filter of a reserved read. Reads with the same condition and parameters have the same `id`. */
+export interface ClaimFilter {
+  readonly id: string;
+  /**
+   * Returns whether the key's row passes the filter, now or after the writes in `written`. Returns undefined if it has
+   * no row in either state.
+   */
+  matches(key: Key, written: ClaimedKeys['keys']): boolean | undefined;
+}
+
+/** The keys that a claim covers. */
+export interface ClaimedKeys {
+  /** The claimed span, or the smallest span that contains `keys`. */
+  span: Span;
+  /** The claimed keys, each with the value that is about to be written, if that is known. Undefined for a span. */
+  readonly keys: ReadonlyMap<Key, Uint8Array | undefined> | undefined;
+  readonly filter: ClaimFilter | undefined;
+}
+
+/** A reservation, or a writer's place in the queue for reserved keys. */
+export interface Claim extends ClaimedKeys {
+  readonly txnId: TxnId;
+  readonly mode: ReservationMode | 'write';
+  /** How long this transaction, or one that it waits for, may be idle. */
+  readonly idleMaxMs: number;
+  /** The limit on the whole wait, even behind transactions that make progress. */
+  readonly waitMaxMs: number;
+}
+
+export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | undefined>): ClaimedKeys {
+  let low = KEY_MAX;
+  let high = KEY_MIN;
+  for (const key of keys.keys()) {
+    if (key < low) low = key;
+    if (key > high) high = key;
+  }
+  return { span: { start: low, end: keyAfter(high) }, keys, filter: undefined };
+}
+
+/**
+ * Returns false if two claims cannot conflict, whatever the rows contain. Writers do not conflict with each other here,
+ * because row locks and validation order them.
+ */
+export function mayConflict(one: Claim, other: Claim): boolean {
+  if (one.mode === other.mode && one.mode !== 'exclusive') return false;
+  return one.txnId !== other.txnId && spansOverlap(one.span, other.span);
+}
+
+export function claimsConflict(one: Claim, other: Claim): boolean {
+  if (!mayConflict(one, other)) return false;
+  const isSmaller = (one.keys?.size ?? Infinity) <= (other.keys?.size ?? Infinity);
+  const [smaller, larger] = isSmaller ? [one, other] : [other, one];
+  const { keys } = smaller;
+  if (keys === undefined) {
+    return (
+      one.filter === undefined || other.filter === undefined || one.filter.id === other.filter.id
+    );
+  }
+  const written = [one, other].find(({ mode }) => mode === 'write')?.keys;
+  let tested = 0;
+  for (const key of keys.keys()) {
+    if (!hasKey(larger, key)) continue;
+    if (++tested > FILTERED_KEYS_MAX) return true;
+    if (passesFilter(one, key, written) && passesFilter(other, key, written)) return true;
+  }
+  return false;
+}
+
+export function hasKey({ span, keys }: ClaimedKeys, key: Key): boolean {
+  return keys === undefined ? spanContains(span, key) : keys.has(key);
+}
+
+/** A key that was read by name and has no row is reserved whatever the filter is, so that its readers queue. */
+export function passesFilter(
+  { keys, filter }: ClaimedKeys,
+  key: Key,
+  written?: ClaimedKeys['keys'],
+): boolean {
+  return filter === undefined || (filter.matches(key, written) ?? keys !== undefined);
+}

@@ -1,0 +1,352 @@
+/**
+ * The reservations of a range (TXN-22), held in its leader's memory. A reservation makes other transactions wait before
+ * they read or write what its holder has read. It only makes validation fail less often, so it is never replicated or
+ * transferred, and may be dropped at any time.
+ *
+ * A claim waits for the conflicting claims that are granted, and for those that arrived earlier. A reader also waits
+ * for the holders of row locks on its keys. A writer joins the queue only if it has to wait, and leaves the table once
+ * it has its row lock or has proposed its commit.
+ *
+ * Every wait ends with a grant, and never with an error:
+ * - A holder that is idle for too long loses its reservations.
+ * - A cycle of waits, which may include waits for row locks, drops a reservation. The leader sees a cycle within its
+ *   range at once. Gateways find the others (deadlock.ts).
+ * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts. For a read, that time starts again
+ *   whenever its queue advances.
+ */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import type { TxnId } from '../../../src/base/ids.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Span } from '../../../src/base/span.ts';
+import type { Env, Timer } from '../../../src/base/env/env.ts';
+import type { LockWaits } from '../../protocol/requests.ts';
+import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
+import type { LockTable } from '../locks/lock-table.ts';
+import type { Claim } from './reservation-claims.ts';
+import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
+import { WaitGraph } from './wait-graph.ts';
+
+/** The limit on the granted and waiting claims of a range. Further requests proceed without one. */
+const CLAIMS_MAX = 1024;
+/**
+ * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait
+ * those anyway, and then finds the others.
+ */
+const HOLDERS_MAX = 8;
+/** The interval at which waiters check their timeouts. */
+const CHECK_MS = 25;
+/** A transaction that is idle for this long loses its reservations even if no other one waits for them. */
+const ABANDONED_MS = 60_000;
+/** A writer moves to the front of the queue after this part of `waitMaxMs`, so that it rarely has to pass a holder. */
+const WRITER_PRIORITY_SHARE = 0.25;
+
+interface Waiter {
+  readonly claim: Claim;
+  readonly sinceMs: number;
+  /** The time from which `waitMaxMs` counts. */
+  advancedMs: number;
+  wake: () => void;
+  /** The granted claims that may conflict with the claim. Removed ones are deleted when a check reaches them. */
+  readonly rivals: Set<Claim>;
+  /** The transactions whose granted claims or row locks blocked the claim at the last check. */
+  holders: readonly TxnId[];
+  /** The transaction of an earlier waiter that the claim was queued behind at the last check. */
+  behind: TxnId | undefined;
+  /** The transactions that the claim no longer waits for, because they wait for it. */
+  readonly passed: TxnId[];
+}
+
+export type ReservationEnv = Pick<Env, 'clock' | 'scheduler' | 'counters'>;
+
+export class ReservationTable {
+  readonly #env: ReservationEnv;
+  readonly #locks: LockTable;
+  readonly #granted = new Set<Claim>();
+  /** The waiters in the order in which they are served. */
+  #queue: Waiter[] = [];
+  /** The monotonic time of the last progress of each transaction that has a claim or has blocked one. */
+  readonly #activeMs = new Map<TxnId, number>();
+  #timer: Timer | undefined;
+
+  constructor(env: ReservationEnv, locks: LockTable) {
+    this.#env = env;
+    this.#locks = locks;
+  }
+
+  get isEmpty(): boolean {
+    return this.#granted.size === 0 && this.#queue.length === 0;
+  }
+
+  /**
+   * Requests a claim. Returns undefined if the caller may proceed at once, and otherwise a promise that resolves when
+   * it may. A writer that got a promise must call `remove` later.
+   */
+  acquire(claim: Claim, cancellation: Cancellation | undefined): Promise<void> | undefined {
+    if (this.#granted.size + this.#queue.length >= CLAIMS_MAX) return undefined;
+    if (cancellation?.isCancelled === true) return undefined;
+    const sinceMs = this.#env.clock.monotonicMs();
+    this.noteProgress(claim.txnId);
+    const waiter: Waiter = {
+      claim,
+      sinceMs,
+      advancedMs: sinceMs,
+      wake: () => undefined,
+      rivals: new Set(),
+      holders: [],
+      behind: undefined,
+      passed: [],
+    };
+    for (const held of this.#granted) if (mayConflict(claim, held)) waiter.rivals.add(held);
+    if (!this.#isBlocked(waiter, sinceMs)) {
+      if (claim.mode !== 'write') this.#grant(claim, sinceMs);
+      return undefined;
+    }
+    reached('reservation: a request waited');
+    this.#env.counters.reservationWaits++;
+    return new Promise((resolve) => {
+      const onCancel = (): void => this.remove(claim);
+      waiter.wake = () => {
+        cancellation?.offCancel(onCancel);
+        resolve();
+      };
+      cancellation?.onCancel(onCancel);
+      this.#queue.push(waiter);
+      this.recheck();
+    });
+  }
+
+  /** Returns whether the transaction has waited as a writer, and has not finished that write yet. */
+  hasWriteClaim(txnId: TxnId): boolean {
+    return [...this.#granted].some((claim) => claim.txnId === txnId && claim.mode === 'write');
+  }
+
+  /** Shrinks a reservation to the part of its span that the scan has reached. */
+  narrow(claim: Claim, span: Span): void {
+    claim.span = span;
+    this.recheck();
+  }
+
+  remove(claim: Claim): void {
+    this.#removeAll((each) => each === claim);
+  }
+
+  /** Removes the claims of a transaction that has ended. Call it after releasing its row locks. */
+  release(txnId: TxnId): void {
+    if (this.#activeMs.size > 0) this.#activeMs.delete(txnId);
+    if (!this.isEmpty) this.#removeAll((claim) => claim.txnId === txnId);
+  }
+
+  /** Drops all claims, when the range splits or leadership ends. */
+  clear(): void {
+    this.#activeMs.clear();
+    this.#removeAll(() => true);
+  }
+
+  noteProgress(txnId: TxnId): void {
+    if (this.#activeMs.has(txnId)) this.#activeMs.set(txnId, this.#env.clock.monotonicMs());
+  }
+
+  /**
+   * Returns the waits of these transactions, for the search for cycles across ranges. Each lists all transactions that
+   * it waits for in this range, also indirectly, because gateways do not report every waiter.
+   */
+  waitsOf(txnIds: readonly TxnId[]): LockWaits[] {
+    if (this.#queue.length === 0) return [];
+    const wanted = new Set(txnIds);
+    const graph = this.#graph();
+    return this.#queue
+      .filter(({ claim }) => wanted.has(claim.txnId))
+      .map((waiter) => {
+        return {
+          waiters: [waiter.claim.txnId],
+          holders: [...graph.reachedFrom(blockersOf(waiter))],
+        };
+      });
+  }
+
+  /** Breaks a cycle across ranges: `txnId` stops waiting for the transactions that lead to `next`. */
+  leaveCycle(txnId: TxnId, next: TxnId): void {
+    const waiter = this.#queue.find(({ claim }) => claim.txnId === txnId);
+    if (waiter === undefined) return;
+    const graph = this.#graph();
+    for (const blocker of blockersOf(waiter)) {
+      if (graph.reachedFrom([blocker]).has(next)) this.#pass(waiter, blocker);
+    }
+    this.recheck();
+  }
+
+  /** Forgets the transactions that have ended without a release, for example because their gateway has failed. */
+  dropAbandoned(): void {
+    if (this.#activeMs.size === 0) return;
+    const now = this.#env.clock.monotonicMs();
+    const holders = new Set(Array.from(this.#granted, (claim) => claim.txnId));
+    for (const [txnId, activeMs] of this.#activeMs) {
+      if (holders.has(txnId) && now - activeMs > ABANDONED_MS) this.release(txnId);
+      else if (!holders.has(txnId) && this.#locks.heldCount(txnId) === 0)
+        this.#activeMs.delete(txnId);
+    }
+  }
+
+  /** Grants the claims that need not wait any longer. Call it when a row lock is released or gets a new waiter. */
+  recheck(): void {
+    if (this.#queue.length === 0) return;
+    const now = this.#env.clock.monotonicMs();
+    const isUrgent = (waiter: Waiter): boolean => isUrgentAt(waiter, now);
+    if (this.#queue.some(isUrgent)) {
+      this.#queue = [...this.#queue.filter(isUrgent), ...this.#queue.filter((w) => !isUrgent(w))];
+    }
+    do this.#grantUnblocked(now);
+    while (this.#breakCycle());
+    if (this.#queue.length === 0) return;
+    this.#timer ??= this.#env.scheduler.after(CHECK_MS, () => {
+      this.#timer = undefined;
+      this.recheck();
+    });
+  }
+
+  #grantUnblocked(now: number): void {
+    for (const waiter of [...this.#queue]) {
+      const { claim } = waiter;
+      // A transaction that waits here is not idle. Its own wait is bounded.
+      this.noteProgress(claim.txnId);
+      const before = waiter.holders;
+      if (this.#isBlocked(waiter, now)) {
+        if (claim.mode !== 'write' && before.some((txnId) => !waiter.holders.includes(txnId))) {
+          waiter.advancedMs = now;
+        }
+        const isLate = now - waiter.sinceMs >= WAIT_MAX_MS;
+        if (!isLate && now - waiter.advancedMs < claim.waitMaxMs) continue;
+        this.#env.counters.reservationTimeouts++;
+        // The write invalidates what the holders have read, so later writers need not wait for them.
+        if (claim.mode === 'write') this.#drop((held) => claimsConflict(claim, held));
+      }
+      this.#queue.splice(this.#queue.indexOf(waiter), 1);
+      this.#grant(claim, now);
+      waiter.wake();
+    }
+  }
+
+  #drop(isDropped: (held: Claim) => boolean): void {
+    for (const held of this.#granted) if (isDropped(held)) this.#granted.delete(held);
+  }
+
+  #grant(claim: Claim, now: number): void {
+    this.#granted.add(claim);
+    for (const waiter of this.#queue)
+      if (mayConflict(waiter.claim, claim)) waiter.rivals.add(claim);
+    this.#activeMs.set(claim.txnId, now);
+  }
+
+  #removeAll(isRemoved: (claim: Claim) => boolean): void {
+    this.#drop(isRemoved);
+    if (this.#queue.length === 0) return;
+    for (const waiter of this.#queue) if (isRemoved(waiter.claim)) waiter.wake();
+    this.#queue = this.#queue.filter(({ claim }) => !isRemoved(claim));
+    this.recheck();
+  }
+
+  /** Updates what the waiter waits for, and returns whether there is anything. */
+  #isBlocked(waiter: Waiter, now: number): boolean {
+    waiter.holders = this.#claimHolders(waiter, now);
+    if (waiter.holders.length === 0) waiter.holders = this.#lockHolders(waiter, now);
+    waiter.behind = waiter.holders.length === 0 ? this.#earlierWaiter(waiter) : undefined;
+    return waiter.holders.length > 0 || waiter.behind !== undefined;
+  }
+
+  /** Returns the transactions with conflicting granted claims. Those that have been idle for too long lose them. */
+  #claimHolders({ claim, passed, rivals }: Waiter, now: number): TxnId[] {
+    const holders: TxnId[] = [];
+    for (const held of rivals) {
+      if (holders.length === HOLDERS_MAX) break;
+      if (!this.#granted.has(held)) {
+        rivals.delete(held);
+        continue;
+      }
+      if (!claimsConflict(claim, held) || passed.includes(held.txnId)) continue;
+      const idleMs = now - (this.#activeMs.get(held.txnId) ?? now);
+      if (idleMs < Math.min(claim.idleMaxMs, held.idleMaxMs)) holders.push(held.txnId);
+      else {
+        reached('reservation: an idle holder lost it');
+        this.#env.counters.reservationTimeouts++;
+        this.#drop(({ txnId }) => txnId === held.txnId);
+      }
+    }
+    return holders;
+  }
+
+  /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
+  #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
+    if (claim.mode === 'write') return [];
+    const writers = this.#locks.writersOf(
+      claim.keys?.keys(),
+      (key) => hasKey(claim, key) && passesFilter(claim, key),
+    );
+    return writers.filter((txnId) => {
+      if (txnId === claim.txnId || passed.includes(txnId)) return false;
+      const activeMs = this.#activeMs.get(txnId) ?? now;
+      this.#activeMs.set(txnId, activeMs);
+      return now - activeMs < claim.idleMaxMs;
+    });
+  }
+
+  /** A transaction that others are waiting for does not queue behind any waiter. */
+  #earlierWaiter(waiter: Waiter): TxnId | undefined {
+    const { claim, passed } = waiter;
+    for (const earlier of this.#queue) {
+      if (earlier === waiter) break;
+      if (!claimsConflict(claim, earlier.claim) || passed.includes(earlier.claim.txnId)) continue;
+      const isAwaited =
+        this.#activeMs.has(claim.txnId) &&
+        this.#queue.some(({ holders }) => holders.includes(claim.txnId));
+      return isAwaited ? undefined : earlier.claim.txnId;
+    }
+    return undefined;
+  }
+
+  /**
+   * Breaks one cycle of waits, and returns whether there was one. Readers are tried first: a reader that stops waiting
+   * can still be serialized before the holder, but a writer that does so invalidates the holder's read.
+   */
+  #breakCycle(): boolean {
+    const holding = this.#queue.filter(({ claim: { txnId } }) => {
+      return this.#activeMs.has(txnId) || this.#locks.heldCount(txnId) > 0;
+    });
+    if (holding.length === 0) return false;
+    const graph = this.#graph();
+    for (const isWriter of [false, true]) {
+      for (const waiter of holding) {
+        if ((waiter.claim.mode === 'write') !== isWriter) continue;
+        const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
+        if (next === undefined) continue;
+        this.#pass(waiter, next);
+        return true;
+      }
+    }
+    return false;
+  }
+
+  #graph(): WaitGraph {
+    const waiters = new Map(this.#queue.map((waiter) => [waiter.claim.txnId, waiter]));
+    return new WaitGraph((txnId) => {
+      const waiter = waiters.get(txnId);
+      return waiter === undefined ? this.#locks.blockersOf(txnId) : blockersOf(waiter);
+    });
+  }
+
+  /** Makes the waiter stop waiting for a transaction, which loses its conflicting claims. */
+  #pass(waiter: Waiter, txnId: TxnId): void {
+    waiter.passed.push(txnId);
+    if (waiter.behind === txnId) return;
+    reached('reservation: a cycle dropped it');
+    this.#env.counters.reservationCycles++;
+    this.#drop((held) => held.txnId === txnId && claimsConflict(waiter.claim, held));
+  }
+}
+
+function blockersOf({ holders, behind }: Waiter): readonly TxnId[] {
+  return behind === undefined ? holders : [behind];
+}
+
+function isUrgentAt({ claim, sinceMs }: Waiter, now: number): boolean {
+  return claim.mode === 'write' && now - sinceMs >= claim.waitMaxMs * WRITER_PRIORITY_SHARE;
+}

@@ -1,0 +1,95 @@
+/** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import { excludes } from '../../../src/base/kv/lock-strength.ts';
+import type { LockRequest, RangeReply, Write } from '../../protocol/requests.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { CommitJob, CommitWait } from '../commit/commit-job.ts';
+import { waitUntil } from '../commit/commit-job.ts';
+import type { LeaderState } from '../leader-state.ts';
+import type { Claim } from './reservation-claims.ts';
+import { claimedKeys } from './reservation-claims.ts';
+
+/** How long a lock request waits behind holders that make progress. */
+const LOCK_WAIT_MAX_MS = 10_000;
+/** How long a commit waits. The limit leaves room for its other waits within the gateway's request timeout. */
+const WRITE_WAIT_MAX_MS = 2500;
+/** How long a request with a `lock_timeout` waits. The gateway allows two seconds on top of that timeout. */
+const TIMED_LOCK_WAIT_MAX_MS = 1500;
+/** How long a vote in a two-phase commit waits. Its prepare records may already block keys in other ranges. */
+const VOTE_WAIT_MAX_MS = 400;
+
+/**
+ * Makes a request that locks rows in order to write them wait for their reservations, and then evaluates it again.
+ * Returns undefined if it need not wait. NOWAIT and SKIP LOCKED never do.
+ */
+export function lockAfterReservations(
+  replica: Replica,
+  { reservations, locks }: LeaderState,
+  request: LockRequest,
+  cancellation: Cancellation | undefined,
+): Promise<RangeReply> | undefined {
+  if (reservations.isEmpty) return undefined;
+  const { txnId, strength, wait, timeoutMs } = request;
+  reservations.noteProgress(txnId);
+  const isWaiting = wait === 'block' || request.isAhead === true;
+  if (!isWaiting || !excludes(strength, 'share')) return undefined;
+  if (reservations.hasWriteClaim(txnId)) return undefined;
+  const keys = request.keys.filter((key) => !locks.holdsKey(key, txnId));
+  const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {
+    txnId,
+    waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
+  });
+  return reservations
+    .acquire(claim, cancellation)
+    ?.then(() => replica.handle(request, cancellation))
+    .finally(() => reservations.remove(claim));
+}
+
+/**
+ * Makes a commit wait for the reservations of the keys that it writes. Returns undefined if it need not wait. A commit
+ * waits only once, and keeps later readers behind it until `leaveReservations`.
+ */
+export function waitForReservations(
+  job: CommitJob,
+  writes: readonly Write[],
+): CommitWait | undefined {
+  const { replica, leader, commit, cancellation } = job;
+  if (leader.reservations.isEmpty || job.claim !== undefined) return undefined;
+  // A reader that got past the writer's row lock was probably in a cycle with it. If a vote waited for that reader, the
+  // cycle could form again through a prepare record, where nothing detects it.
+  const awaited = commit.onePhase
+    ? writes
+    : writes.filter(({ key }) => !leader.locks.holdsKey(key, commit.txnId));
+  const claim = writeClaim(new Map(awaited.map(({ key, value }) => [key, value ?? undefined])), {
+    txnId: commit.txnId,
+    waitMaxMs: commit.onePhase ? WRITE_WAIT_MAX_MS : VOTE_WAIT_MAX_MS,
+  });
+  const queued = leader.reservations.acquire(claim, cancellation);
+  if (queued === undefined) return undefined;
+  job.claim = claim;
+  // Latest reads must not wait for the holder. The commit guards its keys and gathers again after the wait.
+  if (job.guarded !== undefined) leader.guard.leave(job.guarded);
+  job.guarded = undefined;
+  const { clock } = replica.host.env;
+  const sinceMs = clock.monotonicMs();
+  return waitUntil(
+    queued.then(() => {
+      job.deadlineMs += clock.monotonicMs() - sinceMs;
+      return undefined;
+    }),
+  );
+}
+
+export function leaveReservations(job: CommitJob): void {
+  if (job.claim !== undefined) job.leader.reservations.remove(job.claim);
+  job.claim = undefined;
+}
+
+function writeClaim(
+  written: Parameters<typeof claimedKeys>[0],
+  { txnId, waitMaxMs }: Pick<Claim, 'txnId' | 'waitMaxMs'>,
+): Claim {
+  const { span, keys, filter } = claimedKeys(written);
+  const idleMaxMs = WRITE_WAIT_MAX_MS;
+  return { txnId, mode: 'write', span, keys, filter, idleMaxMs, waitMaxMs };
+}

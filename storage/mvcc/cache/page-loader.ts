@@ -1,0 +1,107 @@
+/**
+ * Loads row pages (row-pages.ts) for short reads, which makes the page cache the node's buffer pool. A short scan of
+ * the engine needs several trips through the thread pool, and a point read in an extent fetches and verifies a whole
+ * block. A page serves both at once.
+ *
+ * Loading costs far more than one such read, and is wasted if the rows are not read again. So every slow read earns
+ * credit, and a load, which runs in the background, uses it up. Loading thus costs about as much as the slow reads did,
+ * even if the cache is too small to help.
+ */
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { pointSpan } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Scheduler } from '../../../src/base/env/env.ts';
+import { EngineError } from '../../engine/engine.ts';
+import { yieldToEventLoop } from '../maintenance/batch-writer.ts';
+import type { PageSources } from '../scan/packed-scan.ts';
+import { readPages } from '../scan/packed-scan.ts';
+
+/** Costs, in units of one row that is loaded from an extent. */
+const POINT_READ_COST = 64;
+const SCAN_COST = 1024;
+const LOOSE_ROW_COST = 8;
+/** The first load waits for this many times the cost of a page. The same is charged for a load that finds no work. */
+const START_PAGES = 4;
+/** A load that the cache has no space for is charged this many times its cost. */
+const REFUSED_FACTOR = 16;
+/** A load starts at most this many bytes before the key, so that its batch of a megabyte includes the key. */
+const BEFORE_BYTES_MAX = 256 << 10;
+
+export interface LoaderPorts {
+  readonly scheduler: Scheduler;
+  readonly pageRows: number;
+  /** Returns the span around the key that pages may cover, or undefined if the key must not be cached. */
+  readonly boundsOf: (key: Key) => Span | undefined;
+  readonly highestTs: () => Timestamp;
+  readonly sources: () => PageSources;
+}
+
+export class PageLoader {
+  readonly #ports: LoaderPorts;
+  #credit: number;
+  #isLoading = false;
+
+  constructor(ports: LoaderPorts) {
+    this.#ports = ports;
+    this.#credit = -START_PAGES * ports.pageRows;
+  }
+
+  notePointRead(key: Key): void {
+    this.#earn(key, POINT_READ_COST);
+  }
+
+  noteScan(key: Key): void {
+    this.#earn(key, SCAN_COST);
+  }
+
+  #earn(key: Key, cost: number): void {
+    if (this.#isLoading) return;
+    this.#credit += cost;
+    if (this.#credit >= 0) void this.#loadInBackground(key);
+  }
+
+  async #loadInBackground(key: Key): Promise<void> {
+    this.#isLoading = true;
+    this.#credit = -START_PAGES * this.#ports.pageRows;
+    try {
+      await yieldToEventLoop(this.#ports.scheduler);
+      this.#credit = Math.min(this.#credit, -(await this.#load(key)));
+    } catch (error) {
+      // The engine has already reported any damage, and no reader waits for these rows.
+      if (!(error instanceof EngineError)) throw error;
+    } finally {
+      this.#isLoading = false;
+    }
+  }
+
+  /** Loads the pages around the key, and returns the cost. */
+  async #load(key: Key): Promise<number> {
+    const { boundsOf, highestTs, sources } = this.#ports;
+    const { pages, versions, layers } = sources();
+    const bounds = boundsOf(key);
+    const gap = bounds && pages.beginLoad(key, bounds, versions.windowFloor());
+    if (gap === undefined) return 0;
+    try {
+      // This timestamp covers every write applied so far. The cache records the later ones, whatever their timestamps.
+      const ts = highestTs();
+      const extent = layers.engine.firstIn(pointSpan(key));
+      const first = extent?.start ?? (await this.#pageStartBefore(key, gap, ts));
+      const start = first > gap.start ? first : gap.start;
+      const { packed, until } = await readPages(sources(), { start, end: gap.end }, ts);
+      const isKept = pages.finishLoad({ start, end: until }, packed, ts);
+      if (isKept) reached('bulk: pages were loaded for short reads');
+      const rows = packed.reduce((sum, { count }) => sum + count, 0);
+      return rows * (extent === undefined ? LOOSE_ROW_COST : 1) * (isKept ? 1 : REFUSED_FACTOR);
+    } finally {
+      pages.endLoad();
+    }
+  }
+
+  /** Starting at the key itself would leave ever smaller gaps before it, and fill them with ever smaller pages. */
+  async #pageStartBefore(key: Key, { start }: Span, ts: Timestamp): Promise<Key> {
+    const { sources, pageRows } = this.#ports;
+    const options = { reverse: true, limitRows: pageRows, limitBytes: BEFORE_BYTES_MAX };
+    return (await sources().versions.scan({ start, end: key }, ts, options)).resume ?? start;
+  }
+}

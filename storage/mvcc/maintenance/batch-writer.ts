@@ -1,0 +1,152 @@
+/**
+ * Collects engine writes into batches of bounded size. Each batch is synced (ENGINE-3) and followed by a yield to the
+ * event loop. The caller calls `flush` when `isFull` is true. One flush is atomic, but a sequence of flushes is not.
+ * While writers are blocked on a checkpoint, batches are larger, because most of the time goes to syncs.
+ *
+ * All versions reach the engine through this class, which gives two guarantees:
+ * - The head cache is invalidated as soon as a batch completes, before the caller continues.
+ * - An older version or a tombstone is added to a garbage list in the same batch that writes it.
+ */
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Scheduler } from '../../../src/base/env/env.ts';
+import type { EngineWrite } from '../../engine/engine.ts';
+import type { BulkPart } from '../memtable/bulk-rows.ts';
+import { spanOfPart } from '../memtable/bulk-rows.ts';
+import type { ExtentEngine } from '../extents/extent-engine.ts';
+import type { Extent } from '../extents/extent.ts';
+import type { GarbageLists } from './garbage-list.ts';
+import { PendingGarbage } from './garbage-list.ts';
+import type { HeadCache } from '../cache/head-cache.ts';
+import { encodeHead, encodeHistoryValue, headKey, historyKey } from '../mvcc-key.ts';
+import type { VersionInfo } from '../mvcc-types.ts';
+
+export interface BatchLimits {
+  readonly batchBytesMax: number;
+  readonly batchWritesMax: number;
+}
+
+/** Factor by which batches grow while writers are blocked. Such a batch takes about 10 ms of event-loop time. */
+const URGENT_FACTOR = 4;
+
+export interface BatchTarget {
+  readonly engine: ExtentEngine;
+  readonly heads: HeadCache;
+  readonly lists: GarbageLists;
+}
+
+export class BatchWriter {
+  readonly #target: BatchTarget;
+  readonly #scheduler: Scheduler;
+  readonly #limits: BatchLimits;
+  readonly #isUrgent: () => boolean;
+  #writes: EngineWrite[] = [];
+  #garbage = new PendingGarbage();
+  #bytes = 0;
+
+  constructor(
+    target: BatchTarget,
+    scheduler: Scheduler,
+    limits: BatchLimits,
+    isUrgent: () => boolean,
+  ) {
+    this.#target = target;
+    this.#scheduler = scheduler;
+    this.#limits = limits;
+    this.#isUrgent = isUrgent;
+  }
+
+  get isFull(): boolean {
+    const factor = this.#isUrgent() ? URGENT_FACTOR : 1;
+    return (
+      this.#writes.length >= this.#limits.batchWritesMax * factor ||
+      this.#bytes + this.#garbage.bytes >= this.#limits.batchBytesMax * factor
+    );
+  }
+
+  put(key: string, value: Uint8Array): void {
+    this.#writes.push({ key, value });
+    this.#bytes += key.length + value.length;
+  }
+
+  /** Writes the head (newest version) of a key. A tombstone is also added to the garbage list. */
+  putHead(key: Key, version: VersionInfo): void {
+    const engineKey = headKey(key);
+    this.put(engineKey, encodeHead(version));
+    if (version.value === undefined) this.listGarbage(engineKey, version.ts);
+  }
+
+  /**
+   * Records that the key's head is overwritten without being read. Garbage collection will not see the old value, so
+   * only a compaction frees its space.
+   */
+  noteOverwrite(key: Key): void {
+    this.#target.engine.debt.note(headKey(key));
+  }
+
+  /**
+   * Writes all rows of a part as one extent, in a separate batch. Returns false if the caller must write them one by
+   * one instead.
+   */
+  async tryPutPart(part: BulkPart): Promise<boolean> {
+    await this.flush();
+    if (!(await this.#target.engine.tryAdd(part))) return false;
+    this.#target.heads.invalidateSpan(spanOfPart(part));
+    await yieldToEventLoop(this.#scheduler);
+    return true;
+  }
+
+  /** Writes an older version of a key. It becomes garbage once the GC threshold reaches `due`. */
+  putHistory(key: Key, { ts, attemptId, value }: VersionInfo, due: Timestamp): void {
+    const engineKey = historyKey(key, ts, attemptId);
+    this.put(engineKey, encodeHistoryValue(value));
+    this.listGarbage(engineKey, due);
+  }
+
+  /** Adds an engine key to this batch's garbage list. The entry may be deleted once the GC threshold reaches `due`. */
+  listGarbage(engineKey: string, due: Timestamp): void {
+    this.#garbage.add(engineKey, due);
+  }
+
+  delete(key: string): void {
+    this.#writes.push({ key, value: undefined });
+    this.#bytes += key.length;
+  }
+
+  /** Deletes a damaged entry without reading it, in a separate batch (see `ExtentEngine.dropDamaged`). */
+  async dropDamaged(engineKey: string, within: Span): Promise<void> {
+    await this.#target.engine.dropDamaged(engineKey, within);
+    this.#target.heads.invalidateSpan(within);
+  }
+
+  /** Deletes an extent with all its rows, in a separate batch. */
+  async dropExtent(extent: Extent): Promise<void> {
+    await this.#target.engine.drop(extent);
+    this.#target.heads.invalidateSpan(extent);
+    await yieldToEventLoop(this.#scheduler);
+  }
+
+  /** Writes the collected batch, which is durable when the promise resolves. */
+  async flush(): Promise<void> {
+    if (this.#writes.length === 0) return;
+    const { engine, heads, lists } = this.#target;
+    const writes = this.#writes;
+    if (!this.#garbage.isEmpty) {
+      writes.push(lists.add(this.#garbage));
+      this.#garbage = new PendingGarbage();
+    }
+    this.#writes = [];
+    this.#bytes = 0;
+    try {
+      await engine.batch(writes, { sync: true });
+    } finally {
+      heads.invalidate(writes);
+    }
+    await yieldToEventLoop(this.#scheduler);
+  }
+}
+
+/** Resolves in a later event-loop iteration. */
+export function yieldToEventLoop(scheduler: Scheduler): Promise<void> {
+  return new Promise((resolve) => scheduler.defer(resolve));
+}

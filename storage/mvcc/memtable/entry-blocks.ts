@@ -1,0 +1,371 @@
+/**
+ * The ordered index of a memtable: a list of sorted blocks of entries. Each block, and each section of adjacent blocks,
+ * stores its highest timestamp. A search for newer versions can therefore skip most of a span.
+ *
+ * Insertion is lazy. New entries are buffered until an ordered operation needs them or the buffer reaches a fraction of
+ * the table. They are then merged into the blocks in one pass. This is cheaper than a search for each entry, which has
+ * poor memory locality, and point reads and writes never need the order. The buffer is sorted in runs as it fills,
+ * which keeps the final merge short.
+ *
+ * All methods are synchronous. A change invalidates cursors, so a cursor must not be kept across an await while entries
+ * may be added.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { TS_MAX } from '../../../src/base/timestamp.ts';
+import type { MemEntries } from './mem-entries.ts';
+import type { MemVersion } from './version-rows.ts';
+import { RowVersion } from './version-rows.ts';
+
+const BLOCK_MAX = 128;
+const SECTION_BLOCKS = 64;
+/** Number of buffered entries that are sorted together as one run. */
+const RUN = 2048;
+/** Up to this many entries are inserted into a block one by one. More are merged with it. */
+const FEW_ENTRIES = 4;
+/**
+ * The buffer is merged when it exceeds this fraction of the entries in blocks. This bounds the amortized copying per
+ * entry, whatever the table size.
+ */
+const WAITING_SHARE = 1 / 16;
+
+/** A sorted list of entry numbers, with the highest timestamp of their versions. */
+interface Block {
+  entries: number[];
+  tsMax: number;
+  /**
+   * The highest timestamp in this block's section. All `SECTION_BLOCKS` consecutive blocks of a section share this
+   * object.
+   */
+  section: { tsMax: number };
+}
+
+export class EntryBlocks {
+  readonly #entries: MemEntries;
+  /** The blocks, in key order. No block is empty. */
+  #blocks: Block[] = [];
+  /** The block of each entry, by entry number. It is undefined while the entry is buffered. */
+  readonly #blockOf: (Block | undefined)[] = [];
+  /** Number of entries in blocks. */
+  #placed = 0;
+  /** Buffered entries that are already sorted, in runs of `RUN`. */
+  #runs: number[][] = [];
+  /** Buffered entries that are not sorted yet, in insertion order. There are fewer than `RUN`. */
+  #waiting: number[] = [];
+  readonly #byKey = (a: number, b: number): number =>
+    this.#entries.keyOf(a) < this.#entries.keyOf(b) ? -1 : 1;
+
+  constructor(entries: MemEntries) {
+    this.#entries = entries;
+  }
+
+  /** Indexes the most recently created entry. Its key must not be in the index yet. */
+  add(entry: number): void {
+    this.#blockOf.push(undefined);
+    this.#waiting.push(entry);
+    if (this.#waiting.length < RUN) return;
+    this.#runs.push(this.#waiting.sort(this.#byKey));
+    this.#waiting = [];
+    if (this.#runs.length * RUN > this.#placed * WAITING_SHARE) this.#mergeBuffered();
+  }
+
+  /** Records that the entry's newest version is now at `ts`. */
+  noteNewer(entry: number, ts: Timestamp): void {
+    const block = this.#blockOf[entry];
+    if (block !== undefined) raise(block, ts);
+  }
+
+  /** Returns the first key in the span with a version above `afterTs`, or the last such key if `step` is -1. */
+  findNewer(span: Span, afterTs: number, step: 1 | -1): Key | undefined {
+    const blocks = this.#ordered();
+    const first = this.#blockFor(span.start);
+    const last = this.#blockFor(span.end, first);
+    for (let b = step === 1 ? first : last; b >= first && b <= last; b += step) {
+      const block = blocks[b];
+      if (block === undefined) break;
+      if (block.section.tsMax <= afterTs) {
+        b += (step === 1 ? SECTION_BLOCKS - 1 : 0) - (b % SECTION_BLOCKS);
+      } else if (block.tsMax > afterTs) {
+        const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
+        const to = b === last ? this.#lowerBound(block.entries, span.end, from) : Infinity;
+        const key = this.#newerIn(block.entries.slice(from, to), afterTs, step);
+        if (key !== undefined) return key;
+      }
+    }
+    return undefined;
+  }
+
+  #newerIn(entries: readonly number[], afterTs: number, step: 1 | -1): Key | undefined {
+    const isNewer = (entry: number): boolean => this.#entries.newestTs(entry) > afterTs;
+    const entry = step === 1 ? entries.find(isNewer) : entries.findLast(isNewer);
+    return entry === undefined ? undefined : this.#entries.keyOf(entry);
+  }
+
+  countIn(span: Span): number {
+    const blocks = this.#ordered();
+    let count = 0;
+    const first = this.#blockFor(span.start);
+    for (let b = first; b < blocks.length; b++) {
+      const block = blocks[b];
+      if (block === undefined || this.#firstKey(block) >= span.end) break;
+      const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
+      count += this.#lowerBound(block.entries, span.end, from) - from;
+    }
+    return count;
+  }
+
+  /** Removes every entry in the span and passes it to `onRemoved`. */
+  removeSpan(span: Span, onRemoved: (entry: number) => void): void {
+    const kept: Block[] = [];
+    for (const block of this.#ordered()) {
+      const entries = block.entries.filter((entry) => {
+        const key = this.#entries.keyOf(entry);
+        if (key < span.start || key >= span.end) return true;
+        onRemoved(entry);
+        this.#blockOf[entry] = undefined;
+        this.#placed--;
+        return false;
+      });
+      block.entries = entries;
+      if (entries.length > 0) kept.push(block);
+    }
+    this.#setBlocks(kept);
+  }
+
+  /** Returns a forward cursor at the first entry at or above `start`. */
+  cursorFrom(start: Key): TableCursor {
+    const blocks = this.#ordered();
+    const block = this.#blockFor(start);
+    const index = this.#lowerBound(blocks[block]?.entries ?? [], start);
+    return new BlockCursor(this.#entries, blocks, { block, index, step: 1 });
+  }
+
+  /** Returns a reverse cursor at the last entry below `end`. */
+  cursorBelow(end: Key): TableCursor {
+    const blocks = this.#ordered();
+    const block = this.#blockFor(end);
+    const index = this.#lowerBound(blocks[block]?.entries ?? [], end) - 1;
+    return new BlockCursor(this.#entries, blocks, { block, index, step: -1 });
+  }
+
+  #ordered(): readonly Block[] {
+    if (this.#waiting.length + this.#runs.length > 0) this.#mergeBuffered();
+    return this.#blocks;
+  }
+
+  /** Merges the buffered entries into the blocks. */
+  #mergeBuffered(): void {
+    // V8's sort (Timsort) detects the sorted runs and only has to merge them.
+    const waiting = this.#waiting.concat(...this.#runs).sort(this.#byKey);
+    this.#placed += waiting.length;
+    this.#runs = [];
+    this.#waiting = [];
+    if (this.#blocks.length === 0) {
+      this.#setBlocks(this.#cut(waiting, BLOCK_MAX));
+      return;
+    }
+    /** The replacements of blocks that had to be split, by block index. */
+    const cuts = new Map<number, Block[]>();
+    let at = 0;
+    let from = 0;
+    while (from < waiting.length) {
+      at = this.#blockFor(this.#entries.keyOf(must(waiting[from])), at);
+      const block = must(this.#blocks[at]);
+      const next = this.#blocks[at + 1];
+      const to = next === undefined ? waiting.length : this.#endBelow(waiting, from, next);
+      const pieces = this.#merge(block, waiting.slice(from, to));
+      if (pieces !== undefined) cuts.set(at, pieces);
+      from = to;
+    }
+    if (cuts.size === 0) return;
+    const blocks: Block[] = [];
+    let copied = 0;
+    for (const [place, pieces] of cuts) {
+      while (copied < place) blocks.push(this.#blocks[copied++] as Block);
+      for (const piece of pieces) blocks.push(piece);
+      copied++;
+    }
+    this.#setBlocks(blocks.concat(this.#blocks.slice(copied)));
+  }
+
+  #setBlocks(blocks: Block[]): void {
+    this.#blocks = blocks;
+    let section = { tsMax: 0 };
+    for (let place = 0; place < blocks.length; place++) {
+      const block = blocks[place] as Block;
+      if (place % SECTION_BLOCKS === 0) section = { tsMax: 0 };
+      block.section = section;
+      if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
+    }
+  }
+
+  /**
+   * Returns the index of the last block at or after `low` whose first key is at or below `key`, or `low` if there is
+   * none.
+   */
+  #blockFor(key: Key, low = 0): number {
+    let first = low;
+    let last = this.#blocks.length - 1;
+    while (first < last) {
+      const middle = (first + last + 1) >>> 1;
+      const block = this.#blocks[middle];
+      if (block !== undefined && this.#firstKey(block) <= key) first = middle;
+      else last = middle - 1;
+    }
+    return first;
+  }
+
+  #firstKey({ entries }: Block): Key {
+    return this.#entries.keyOf(must(entries[0]));
+  }
+
+  /** Merges sorted entries into a block. If the block overflows, returns the blocks that replace it. */
+  #merge(block: Block, added: readonly number[]): Block[] | undefined {
+    const { entries } = block;
+    const first = must(added[0]);
+    const last = entries[entries.length - 1];
+    const isAppend = last === undefined || this.#entries.keyOf(last) < this.#entries.keyOf(first);
+    const all = this.#mergeSorted(entries, added);
+    if (all.length > BLOCK_MAX) {
+      // When keys are appended in order, fill each block completely. An even split would leave them all half full.
+      const pieces = Math.ceil(all.length / BLOCK_MAX);
+      return this.#cut(all, isAppend ? BLOCK_MAX : Math.ceil(all.length / pieces));
+    }
+    block.entries = all;
+    this.#settle(block, added);
+    return undefined;
+  }
+
+  /** Returns the entries of both lists in key order. It may reuse `a` for the result. */
+  #mergeSorted(a: number[], b: readonly number[]): number[] {
+    let from = 0;
+    if (b.length <= FEW_ENTRIES) {
+      for (const entry of b) {
+        from = this.#lowerBound(a, this.#entries.keyOf(entry), from);
+        a.splice(from, 0, entry);
+      }
+      return a;
+    }
+    const all: number[] = [];
+    for (const entry of b) {
+      const to = this.#lowerBound(a, this.#entries.keyOf(entry), from);
+      for (; from < to; from++) all.push(a[from] as number);
+      all.push(entry);
+    }
+    for (; from < a.length; from++) all.push(a[from] as number);
+    return all;
+  }
+
+  /** Divides sorted entries into blocks of at most `size` entries. */
+  #cut(entries: readonly number[], size: number): Block[] {
+    const blocks: Block[] = [];
+    const section = { tsMax: 0 };
+    for (let from = 0; from < entries.length; from += size) {
+      const block: Block = { entries: entries.slice(from, from + size), tsMax: 0, section };
+      this.#settle(block, block.entries);
+      blocks.push(block);
+    }
+    return blocks;
+  }
+
+  /** Assigns the entries to the block and raises its highest timestamp. */
+  #settle(block: Block, entries: readonly number[]): void {
+    for (const entry of entries) {
+      this.#blockOf[entry] = block;
+      raise(block, this.#entries.newestTs(entry));
+    }
+  }
+
+  /** Returns the index of the first entry after `from` that does not sort before the block. */
+  #endBelow(sorted: readonly number[], from: number, block: Block): number {
+    const end = this.#firstKey(block);
+    let to = from + 1;
+    for (let entry = sorted[to]; entry !== undefined; entry = sorted[to]) {
+      if (this.#entries.keyOf(entry) >= end) break;
+      to++;
+    }
+    return to;
+  }
+
+  #lowerBound(entries: readonly number[], key: Key, from = 0): number {
+    let low = from;
+    let high = entries.length;
+    const last = entries[high - 1];
+    if (last !== undefined && this.#entries.keyOf(last) < key) return high;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const at = entries[middle];
+      if (at !== undefined && this.#entries.keyOf(at) < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function raise(block: Block, ts: Timestamp): void {
+  if (ts <= block.tsMax) return;
+  block.tsMax = ts;
+  if (ts > block.section.tsMax) block.section.tsMax = ts;
+}
+
+/** A position in a memtable. Adding or removing entries invalidates the cursor. */
+export interface TableCursor {
+  /** The current key, or undefined past the end. */
+  readonly key: Key | undefined;
+  move(): void;
+  /** Returns the newest version of the current key. */
+  newest(): MemVersion | undefined;
+  /** Returns the newest version of the current key at or below `ts`. */
+  at(ts: Timestamp): MemVersion | undefined;
+}
+
+class BlockCursor implements TableCursor {
+  readonly #entries: MemEntries;
+  readonly #blocks: readonly Block[];
+  readonly #step: 1 | -1;
+  #block: number;
+  #index: number;
+  #entry: number | undefined;
+  key: Key | undefined;
+
+  constructor(
+    entries: MemEntries,
+    blocks: readonly Block[],
+    place: { readonly block: number; readonly index: number; readonly step: 1 | -1 },
+  ) {
+    this.#entries = entries;
+    this.#blocks = blocks;
+    this.#block = place.block;
+    this.#index = place.index;
+    this.#step = place.step;
+    this.#settle();
+  }
+
+  move(): void {
+    this.#index += this.#step;
+    this.#settle();
+  }
+
+  newest(): MemVersion | undefined {
+    return this.at(TS_MAX);
+  }
+
+  at(ts: Timestamp): MemVersion | undefined {
+    if (this.#entry === undefined) return undefined;
+    const { versions } = this.#entries;
+    const row = versions.visible(this.#entries.newestOf(this.#entry), ts);
+    return RowVersion.at(versions, row);
+  }
+
+  #settle(): void {
+    this.#entry = this.#blocks[this.#block]?.entries[this.#index];
+    if (this.#entry === undefined) {
+      this.#block += this.#step;
+      const entries = this.#blocks[this.#block]?.entries ?? [];
+      this.#index = this.#step === 1 ? 0 : entries.length - 1;
+      this.#entry = entries[this.#index];
+    }
+    this.key = this.#entry === undefined ? undefined : this.#entries.keyOf(this.#entry);
+  }
+}

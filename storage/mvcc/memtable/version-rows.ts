@@ -1,0 +1,258 @@
+/**
+ * An off-heap arena for the versions of a memtable. Each version is a fixed-size row in a typed array and is identified
+ * by its row number. It links to the next older version of its key. Values are appended to large byte chunks.
+ *
+ * A memtable holds hundreds of thousands of versions for about a minute. As JavaScript objects they would be promoted
+ * to V8's old space and traversed by every full garbage collection. Rows are only appended, and are all freed together
+ * with the memtable.
+ *
+ *   row   float64     timestamp
+ *         3 x int32   chunk, offset and length of the value (length -1 for a tombstone)
+ *         int32       row number of the next older version
+ *         4 x int32   attempt id (13 bytes), and the `HISTORICAL` flag above its last byte
+ */
+import { assert } from '../../../src/base/assert.ts';
+import type { AttemptId } from '../../../src/base/ids.ts';
+import { ATTEMPT_ID_LENGTH } from '../../../src/base/ids.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { isNewer } from '../mvcc-key.ts';
+import type { VersionInfo } from '../mvcc-types.ts';
+
+/** The null row number, which also ends a version chain. */
+export const NO_ROW = -1;
+
+export interface VersionId {
+  readonly ts: Timestamp;
+  readonly attemptId: AttemptId;
+}
+
+const CHUNK_BYTES = 256 << 10;
+/** A value above this size gets its own buffer instead of sharing a chunk. */
+const CHUNKED_VALUE_MAX = 16 << 10;
+
+const PAGE_BITS = 12;
+const PAGE_ROWS = 1 << PAGE_BITS;
+const FLOATS = 5;
+const INTS = FLOATS * 2;
+const ROW_BYTES = FLOATS * 8;
+/** Positions of a row's int32 fields. Positions 0 and 1 hold the timestamp. */
+const CHUNK = 2;
+const OFFSET = 3;
+const LENGTH = 4;
+const OLDER = 5;
+const ID = 6;
+const TOMBSTONE = -1;
+const HISTORICAL = 256;
+
+/** Storage for `PAGE_ROWS` rows, as two views of the same bytes. */
+interface Page {
+  readonly floats: Float64Array;
+  readonly ints: Int32Array;
+}
+
+export class VersionRows {
+  readonly #pages: Page[] = [];
+  readonly #chunks: Buffer[] = [];
+  /** Index of the chunk that is being filled, and the number of bytes used in it. */
+  #filling = -1;
+  #used = 0;
+  #count = 0;
+  #bytes = 0;
+
+  /** Total size of all rows and their values. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Appends a version and returns its row number. The value is copied. A `null` value is a tombstone. */
+  add(value: Uint8Array | null, id: VersionId, isHistorical: boolean, older: number): number {
+    const row = this.#count++;
+    const at = row & (PAGE_ROWS - 1);
+    if (at === 0) this.#pages.push(newPage());
+    const { floats, ints } = this.#page(row);
+    floats[at * FLOATS] = id.ts;
+    const start = at * INTS;
+    ints[start + OLDER] = older;
+    writeAttemptId(ints, start + ID, id.attemptId, isHistorical);
+    if (value === null) ints[start + LENGTH] = TOMBSTONE;
+    else this.#store(value, ints, start);
+    this.#bytes += ROW_BYTES + (value?.length ?? 0);
+    return row;
+  }
+
+  #store(value: Uint8Array, ints: Int32Array, start: number): void {
+    const { length } = value;
+    ints[start + LENGTH] = length;
+    if (length > CHUNKED_VALUE_MAX) {
+      ints[start + CHUNK] = this.#chunks.push(Buffer.from(value)) - 1;
+      ints[start + OFFSET] = 0;
+      return;
+    }
+    if (this.#filling < 0 || this.#used + length > CHUNK_BYTES) {
+      this.#filling = this.#chunks.push(Buffer.allocUnsafeSlow(CHUNK_BYTES)) - 1;
+      this.#used = 0;
+    }
+    this.#chunks[this.#filling]?.set(value, this.#used);
+    ints[start + CHUNK] = this.#filling;
+    ints[start + OFFSET] = this.#used;
+    this.#used += length;
+  }
+
+  tsOf(row: number): Timestamp {
+    return this.#page(row).floats[(row & (PAGE_ROWS - 1)) * FLOATS] as Timestamp;
+  }
+
+  olderThan(row: number): number {
+    return this.#int(row, OLDER);
+  }
+
+  linkOlder(row: number, older: number): void {
+    this.#page(row).ints[(row & (PAGE_ROWS - 1)) * INTS + OLDER] = older;
+  }
+
+  attemptIdOf(row: number): AttemptId {
+    return readAttemptId(this.#page(row).ints, (row & (PAGE_ROWS - 1)) * INTS + ID);
+  }
+
+  isHistorical(row: number): boolean {
+    return (this.#int(row, ID + 3) & HISTORICAL) !== 0;
+  }
+
+  /** Returns a view of the version's value, or undefined for a tombstone. */
+  valueOf(row: number): Buffer | undefined {
+    const { ints } = this.#page(row);
+    const start = (row & (PAGE_ROWS - 1)) * INTS;
+    const length = ints[start + LENGTH] ?? TOMBSTONE;
+    if (length === TOMBSTONE) return undefined;
+    const offset = ints[start + OFFSET] ?? 0;
+    return this.#chunks[ints[start + CHUNK] ?? -1]?.subarray(offset, offset + length);
+  }
+
+  /** Returns the size of one row and its value. */
+  bytesOf(row: number): number {
+    return ROW_BYTES + Math.max(0, this.#int(row, LENGTH));
+  }
+
+  /** Returns whether the version in `row` is older than the given version. */
+  isOlder(row: number, { ts, attemptId }: VersionId): boolean {
+    const rowTs = this.tsOf(row);
+    return rowTs === ts ? isNewer(ts, attemptId, rowTs, this.attemptIdOf(row)) : rowTs < ts;
+  }
+
+  is(row: number, { ts, attemptId }: VersionId): boolean {
+    return this.tsOf(row) === ts && this.attemptIdOf(row) === attemptId;
+  }
+
+  /** Follows the version chain from `row` and returns the first version at or below `ts`, or `NO_ROW`. */
+  visible(row: number, ts: Timestamp): number {
+    let at = row;
+    while (at !== NO_ROW && this.tsOf(at) > ts) at = this.olderThan(at);
+    return at;
+  }
+
+  #int(row: number, place: number): number {
+    return this.#page(row).ints[(row & (PAGE_ROWS - 1)) * INTS + place] ?? 0;
+  }
+
+  #page(row: number): Page {
+    const page = this.#pages[row >>> PAGE_BITS];
+    assert(page !== undefined, 'version row does not exist');
+    return page;
+  }
+}
+
+/** A read-only view of one version in a memtable. */
+export interface MemVersion extends VersionId {
+  /** True if the version may have been applied out of order, so that the engine may hold a newer version of the key. */
+  readonly isHistorical: boolean;
+  /** A view of the value, or undefined for a tombstone. */
+  readonly value: Buffer | undefined;
+  /** The next older version of the key in the same memtable. */
+  readonly older: MemVersion | undefined;
+  info(): VersionInfo;
+}
+
+export class RowVersion implements MemVersion {
+  readonly row: number;
+  readonly #rows: VersionRows;
+
+  private constructor(rows: VersionRows, row: number) {
+    this.#rows = rows;
+    this.row = row;
+  }
+
+  static at(rows: VersionRows, row: number): RowVersion | undefined {
+    return row === NO_ROW ? undefined : new RowVersion(rows, row);
+  }
+
+  get ts(): Timestamp {
+    return this.#rows.tsOf(this.row);
+  }
+
+  get attemptId(): AttemptId {
+    return this.#rows.attemptIdOf(this.row);
+  }
+
+  get isHistorical(): boolean {
+    return this.#rows.isHistorical(this.row);
+  }
+
+  get value(): Buffer | undefined {
+    return this.#rows.valueOf(this.row);
+  }
+
+  get older(): RowVersion | undefined {
+    return RowVersion.at(this.#rows, this.#rows.olderThan(this.row));
+  }
+
+  info(): VersionInfo {
+    return { ts: this.ts, attemptId: this.attemptId, value: this.value };
+  }
+}
+
+function newPage(): Page {
+  const floats = new Float64Array(PAGE_ROWS * FLOATS);
+  return { floats, ints: new Int32Array(floats.buffer) };
+}
+
+function writeAttemptId(
+  ints: Int32Array,
+  at: number,
+  attemptId: AttemptId,
+  isHistorical: boolean,
+): void {
+  assert(attemptId.length === ATTEMPT_ID_LENGTH, 'attempt id has the wrong length');
+  for (let word = 0; word < 3; word++) ints[at + word] = wordOf(attemptId, word * 4);
+  ints[at + 3] = attemptId.charCodeAt(12) | (isHistorical ? HISTORICAL : 0);
+}
+
+function wordOf(text: string, from: number): number {
+  return (
+    (text.charCodeAt(from) << 24) |
+    (text.charCodeAt(from + 1) << 16) |
+    (text.charCodeAt(from + 2) << 8) |
+    text.charCodeAt(from + 3)
+  );
+}
+
+function readAttemptId(ints: Int32Array, at: number): AttemptId {
+  const a = ints[at] ?? 0;
+  const b = ints[at + 1] ?? 0;
+  const c = ints[at + 2] ?? 0;
+  // A single call creates a flat string. Concatenation could create a slower rope.
+  return String.fromCharCode(
+    a >>> 24,
+    (a >>> 16) & 255,
+    (a >>> 8) & 255,
+    a & 255,
+    b >>> 24,
+    (b >>> 16) & 255,
+    (b >>> 8) & 255,
+    b & 255,
+    c >>> 24,
+    (c >>> 16) & 255,
+    (c >>> 8) & 255,
+    c & 255,
+    (ints[at + 3] ?? 0) & 255,
+  ) as AttemptId;
+}
