@@ -219,7 +219,7 @@ const CODECS: { readonly [Name in Representation]: PieceCodec<RepresentedAs[Name
 
 function scalarCodec(type: SqlType): PieceCodec {
   const { order, representation } = moduleOf(type);
-  if (order === 'kept') return CODECS[representation];
+  if (order === 'natural') return CODECS[representation];
   return lossy((datum: Value) => {
     if (order === 'none') throw incomparable('a comparison function', type);
     return encodeKeyBytes(order.sortKey(datum));

@@ -79,7 +79,7 @@ const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } 
 
 function scalarOrder(type: SqlType): Order {
   const { order, representation } = moduleOf(type);
-  if (order === 'kept') return ORDERS[representation];
+  if (order === 'natural') return ORDERS[representation];
   const sortKey = (datum: Value, operation: string): Uint8Array => {
     if (order === 'none') throw incomparable(operation, type);
     return order.sortKey(datum);

@@ -52,7 +52,7 @@ it('form a cluster after quorate init on one node, including a node that starts 
   for (const id of [1, 2]) await waits(start(id, '--join', join(0, 1, 2)));
   const init = new Command(['init', '--data', dirOf(2)]);
   expect(await init.exit).toBe(0);
-  expect(init.output).toContain(`is born, of ${join(0, 1, 2).replaceAll(',', ', ')}`);
+  expect(init.output).toContain(`with the members ${join(0, 1, 2).replaceAll(',', ', ')}`);
   await serves(1);
   await waits(start(3, '--join', join(0, 1, 2)));
   await serves(3);

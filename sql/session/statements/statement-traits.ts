@@ -8,7 +8,7 @@ export interface StatementTraits {
    * What a replay of its transaction block does with it (TXN-21). `replayable-functions.ts` classifies functions.
    *
    * - `repeated`: a rollback undoes its effects. The statements and functions that it runs are checked separately.
-   * - `left out`: it reads no data, and a rollback does not undo it. It is forbidden unless the client sent it itself.
+   * - `left out`: it reads no data, and a rollback does not undo it. Inside a routine, it prevents a replay.
    * - `forbidden`: it makes the block not replayable.
    */
   readonly replay: 'repeated' | 'left out' | 'forbidden';
@@ -17,8 +17,8 @@ export interface StatementTraits {
   /** How `pg_stat_statements` records its text. */
   readonly statistics: 'verbatim' | 'without constants' | 'omitted';
   /**
-   * Whether a routine may run it. `session state` is refused only in a security-restricted operation, and the values
-   * after it are always refused.
+   * Whether a routine may run it. `session state` is refused only in a security-restricted operation, and
+   * `transaction control`, `copy` and `top level` are always refused.
    */
   readonly inRoutine: 'allowed' | 'session state' | 'transaction control' | 'copy' | 'top level';
   /** True if it writes nothing itself, so that a function that is not volatile may run it. A plan is checked too. */

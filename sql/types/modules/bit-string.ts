@@ -70,7 +70,7 @@ const FIXED: TypeModule<string> = {
   name: 'bit',
   category: 'V',
   representation: 'text',
-  order: 'kept',
+  order: 'natural',
   read,
   print: (bits) => bits,
   receive,

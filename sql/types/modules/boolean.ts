@@ -28,7 +28,7 @@ export const BOOL_TYPE: TypeModule<boolean> = {
   isPreferred: true,
   length: 1,
   representation: 'bool',
-  order: 'kept',
+  order: 'natural',
   read: decodeBool,
   print: (value) => (value ? 't' : 'f'),
   receive: (input) => input.u8() !== 0,

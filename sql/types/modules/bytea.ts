@@ -62,10 +62,11 @@ export const BYTEA_TYPE: TypeModule<Uint8Array> = {
   name: 'bytea',
   category: 'U',
   representation: 'bytea',
-  order: 'kept',
+  order: 'natural',
   dependsOnSession: 'output',
   read: decodeBytea,
   print: (bytes, ctx) => encodeBytea(bytes, ctx.byteaOutput),
+  // Copy the bytes, because the connection reuses its buffer.
   receive: (input) => Buffer.from(input.bytes()),
   send: (bytes, writer) => writer.raw(bytes),
 };

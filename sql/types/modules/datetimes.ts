@@ -80,7 +80,7 @@ function clockType(
     category: 'D',
     length: 8,
     representation: 'int8',
-    order: 'kept',
+    order: 'natural',
     dependsOnSession: 'both',
     modifier: {
       parse: (numbers) => parsePrecision(type, numbers),
@@ -99,7 +99,7 @@ const DATE_TYPE: TypeModule<number> = {
   category: 'D',
   length: 4,
   representation: 'date',
-  order: 'kept',
+  order: 'natural',
   dependsOnSession: 'both',
   read: parseDate,
   print: formatDate,
@@ -177,7 +177,7 @@ const INTERVAL_TYPE: TypeModule<Interval> = {
   length: 16,
   alignment: 'd',
   representation: 'interval',
-  order: 'kept',
+  order: 'natural',
   dependsOnSession: 'both',
   modifier: {
     parse: (numbers) => intervalModifier(undefined, parsePrecision(INTERVAL, numbers)),

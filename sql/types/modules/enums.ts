@@ -21,7 +21,7 @@ export const ENUM_TYPE: TypeModule<string> = {
   category: 'E',
   length: 4,
   representation: 'enum',
-  order: 'kept',
+  order: 'natural',
   dependsOnSession: 'both',
   read: (text, _ctx, type) => decodeLabel(type, text),
   print: (rank, _ctx, type) => labelOfRank(enumerationOf(type), rank),

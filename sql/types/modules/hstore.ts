@@ -135,7 +135,7 @@ export const HSTORE_TYPE: TypeModule<string> = {
   name: 'hstore',
   category: 'U',
   representation: 'text',
-  order: 'kept',
+  order: 'natural',
   read: (text) => hstoreOf(new Reader(text).pairs()),
   print: (datum) =>
     pairsOfHstore(datum)

@@ -84,7 +84,7 @@ function common(name: string): Omit<TypeModule<Uint8Array>, 'type' | 'print'> {
     name,
     category: 'I',
     representation: 'bytea',
-    order: 'kept',
+    order: 'natural',
     read: (text) => read(name, text),
     receive: (input) => receive(name, input),
     send(datum, writer) {

@@ -48,7 +48,7 @@ const BINARY_JSON: TypeModule<Uint8Array> = {
   name: 'jsonb',
   category: 'U',
   representation: 'jsonb',
-  order: 'kept',
+  order: 'natural',
   read: (text) => parseJsonb(text),
   print: (datum) => formatJsonb(JsonbNode.of(datum)),
   receive: (input) => parseJsonb(receiveVersioned('jsonb', input)),

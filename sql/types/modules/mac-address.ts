@@ -56,7 +56,7 @@ const SIX: TypeModule<Uint8Array> = {
   category: 'U',
   length: 6,
   representation: 'bytea',
-  order: 'kept',
+  order: 'natural',
   read: readSix,
   print: (datum) => Array.from(datum, (octet) => octet.toString(16).padStart(2, '0')).join(':'),
   receive: (input) => Buffer.from(input.bytes(6)),

@@ -55,7 +55,7 @@ export const MONEY_TYPE: TypeModule<bigint> = {
   category: 'N',
   length: 8,
   representation: 'int8',
-  order: 'kept',
+  order: 'natural',
   read,
   print,
   receive: (input) => input.i64(),

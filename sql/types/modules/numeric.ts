@@ -120,7 +120,7 @@ export const NUMERIC_TYPE: TypeModule<Decimal> = {
   aliases: ['decimal', 'dec'],
   category: 'N',
   representation: 'numeric',
-  order: 'kept',
+  order: 'natural',
   modifier: {
     parse: parseModifier,
     format: (modifier) => `numeric(${numericPrecision(modifier)},${numericScale(modifier)})`,

@@ -29,7 +29,7 @@ function alias(
     category: 'N',
     length: 4,
     representation: 'reg',
-    order: 'kept',
+    order: 'natural',
     dependsOnSession: 'both',
     read(text, { objectNames }) {
       if (/^\d{1,9}$/.test(text)) return Number(text);

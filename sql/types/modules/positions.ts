@@ -17,7 +17,7 @@ const LSN: TypeModule<bigint> = {
   category: 'U',
   length: 8,
   representation: 'int8',
-  order: 'kept',
+  order: 'natural',
   read(text) {
     const [, high, low = ''] = /^([0-9a-f]{1,8})\/([0-9a-f]{1,8})$/i.exec(text) ?? [];
     if (high === undefined) throw invalidTextRepresentation('pg_lsn', text);
@@ -40,7 +40,7 @@ const TID_MODULE: TypeModule<Uint8Array> = {
   category: 'U',
   length: 6,
   representation: 'bytea',
-  order: 'kept',
+  order: 'natural',
   read(text) {
     const [, block = NaN, place = NaN] =
       /^\s*\(\s*(\d+),\s*(\d+)\)\s*$/.exec(text)?.map(Number) ?? [];

@@ -107,7 +107,7 @@ export const SINGLE_BYTE_TYPE: TypeModule<number> = {
   category: 'Z',
   length: 1,
   representation: 'int4',
-  order: 'kept',
+  order: 'natural',
   read: decodeSingleByte,
   print: encodeSingleByte,
   receive: (input) => input.u8(),

@@ -99,8 +99,8 @@ export interface TypeModule<T extends Datum = Value, Form = RepresentationOf<T>>
   extends TypeFacts, TextFormat<T>, BinaryFormat<T> {
   readonly type: SqlType<T>;
   readonly representation: Form;
-  /** How datums compare. With 'kept', they compare like their representation. With 'none', they cannot be compared. */
-  readonly order: 'kept' | 'none' | SortKey<T>;
+  /** How datums compare: like their representation (`natural`), not at all (`none`), or by a sort key. */
+  readonly order: 'natural' | 'none' | SortKey<T>;
   readonly modifier?: Modifier<T>;
   /** If true, the type has no comparison operators of its own. It uses those of a type that it implicitly casts to. */
   readonly borrowsOperators?: boolean;
@@ -149,7 +149,7 @@ export function onlyNumber(numbers: readonly number[]): number {
 /** The formats of a type whose datums are arbitrary strings. */
 export const STRING_FORMATS = {
   representation: 'text',
-  order: 'kept',
+  order: 'natural',
   read: (text) => text,
   print: (text) => text,
   receive: (input) => input.text(),

@@ -13,7 +13,7 @@ export const UUID_TYPE: TypeModule<string> = {
   length: 16,
   alignment: 'c',
   representation: 'uuid',
-  order: 'kept',
+  order: 'natural',
   read(text) {
     const uuid = normalizeUuid(text);
     if (uuid === undefined) throw invalidTextRepresentation('uuid', text);

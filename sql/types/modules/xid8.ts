@@ -35,7 +35,7 @@ export const XID8_TYPE: TypeModule<string> = {
   category: 'U',
   length: 8,
   representation: 'text',
-  order: 'kept',
+  order: 'natural',
   read: decodeXid8,
   print: (datum) => BigInt(datum).toString(),
   receive: (input) => xid8Of(BigInt.asUintN(64, input.i64())),

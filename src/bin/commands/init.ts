@@ -38,7 +38,9 @@ export async function runInit(dataDir: string): Promise<number> {
     const config = readConfig(dir);
     if (config === undefined) continue;
     const addresses = config.members.map(addressOf).join(', ');
-    process.stdout.write(`quorate: cluster ${config.clusterId} is born, of ${addresses}\n`);
+    process.stdout.write(
+      `quorate: created cluster ${config.clusterId} with the members ${addresses}\n`,
+    );
     return 0;
   }
   throw new ConfigError(
