@@ -35,6 +35,7 @@ import {
   guardedBinary,
   guardedCall,
   guardedPair,
+  guardedTriple,
   guardedCast,
   guardedUnary,
 } from './large-values.ts';
@@ -318,21 +319,29 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   };
 }
 
-/** Compiles a call of a built-in function with one or two parameters so that it allocates no argument array. */
+/** Compiles a call of a built-in function with one to three parameters so that it allocates no argument array. */
 function compileDirectCall(
-  { name, argTypes, isStrict, impl: { positional, arity } }: ResolvedFunction,
+  { name, argTypes, isStrict, impl: { positional, arity = 0 } }: ResolvedFunction,
   args: readonly Compiled[],
 ): Compiled | undefined {
-  const [first, second] = args;
-  if (positional === undefined || first === undefined || args.length !== arity || arity > 2)
-    return undefined;
+  const [first, second, third] = args;
+  if (positional === undefined || first === undefined || arity > 3) return undefined;
   const factor = factorOf(name, argTypes);
-  if (second !== undefined)
-    return callingWithPair(guardedPair(positional, factor), isStrict, first, second);
-  const impl = guarded(positional, factor);
+  if (arity === 1) {
+    const impl = guarded(positional, factor);
+    return (row, frame) => {
+      const value = first(row, frame);
+      return value === null && isStrict ? null : impl(value, frame.ctx);
+    };
+  }
+  if (second === undefined) return undefined;
+  if (arity === 2) return callingWithPair(guardedPair(positional, factor), isStrict, first, second);
+  const impl = guardedTriple(positional, factor);
   return (row, frame) => {
-    const value = first(row, frame);
-    return value === null && isStrict ? null : impl(value, frame.ctx);
+    const a = first(row, frame);
+    const b = second(row, frame);
+    const c = third?.(row, frame);
+    return isStrict && (a === null || b === null || c === null) ? null : impl(a, b, c, frame.ctx);
   };
 }
 

@@ -160,6 +160,20 @@ export function guardedPair(impl: BinaryImpl, factor: number): BinaryImpl {
   };
 }
 
+/** The third argument is undefined if the call omits it. */
+type TernaryImpl = (a: Datum, b: Datum, c: Datum | undefined, ctx: EvalContext) => Datum;
+
+export function guardedTriple(impl: TernaryImpl, factor: number): TernaryImpl {
+  if (factor === 0) return impl;
+  return (a, b, c, ctx) => {
+    const bytes = reserve(
+      datumBytes(a) + datumBytes(b) + (c === undefined ? 0 : datumBytes(c)),
+      factor,
+    );
+    return checked(impl(a, b, c, ctx), bytes);
+  };
+}
+
 export function guardedUnary({ symbol, argType, impl }: UnaryOperator): UnaryOperator['impl'] {
   return guarded(impl, factorOf(symbol, [argType]));
 }

@@ -125,7 +125,7 @@ export function recordSetEntry<const A extends ParameterList, const O extends En
 /** Expands optional parameters into one overload for each number of arguments, starting with the fewest. */
 export function overloadsOf<T extends Declaration>(declaration: T): readonly T[] {
   const { argTypes, optionalCount } = declaration;
-  if (optionalCount === 0) return [declaration];
+
   return Array.from({ length: optionalCount + 1 }, (_, given) => {
     return {
       ...declaration,

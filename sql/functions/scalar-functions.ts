@@ -93,10 +93,11 @@ const SETS = byName([
 
 function byName<T extends Declaration>(entries: readonly T[]): Map<string, T[]> {
   const map = new Map<string, T[]>();
-  for (const item of entries.flatMap(overloadsOf)) {
-    const list = map.get(item.name);
-    if (list === undefined) map.set(item.name, [item]);
-    else list.push(item);
+  for (const item of entries) {
+    const list = map.get(item.name) ?? [];
+    if (item.optionalCount === 0) list.push(item);
+    else list.push(...overloadsOf(item));
+    map.set(item.name, list);
   }
   return map;
 }

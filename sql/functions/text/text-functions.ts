@@ -389,7 +389,8 @@ function overlay(value: string, part: string, start: number, length?: number): s
 
 function trims(name: string, side: Side): FunctionEntry[] {
   return [
-    entry(name, [TEXT, optional(TEXT)], TEXT, (value, set = ' ') => trimSet(value, set, side)),
+    entry(name, [TEXT], TEXT, (value) => trimSet(value, ' ', side)),
+    entry(name, [TEXT, TEXT], TEXT, (value, set) => trimSet(value, set, side)),
     entry(name, [BYTEA, BYTEA], BYTEA, (bytes, other) =>
       Buffer.from(trimSet(latin1(bytes), latin1(other), side), 'latin1'),
     ),
