@@ -103,7 +103,7 @@ export interface SettingsContext {
   changeSetting(name: string, value: string | null, isLocal: boolean): string;
 }
 
-/** Who is connected, to what, and with which query. */
+/** The client's connection: its user, database, search path and query. */
 interface ConnectionContext {
   readonly currentUser: string;
   readonly sessionUser: string;

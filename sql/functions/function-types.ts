@@ -18,7 +18,7 @@ export type BinaryImpl = (left: Datum, right: Datum, ctx: EvalContext) => Datum;
 export type UnaryImpl = (value: Datum, ctx: EvalContext) => Datum;
 export interface ScalarImpl {
   (args: readonly Datum[], ctx: EvalContext): Datum;
-  /** The same function without the array, if there is one. It takes `arity` arguments and then the context. */
+  /** The positional form of a built-in function, which takes `arity` arguments and then the context. */
   readonly positional?: (...args: unknown[]) => Datum;
   readonly arity?: number;
 }

@@ -143,9 +143,9 @@ const NUMERIC_FUNCTIONS: readonly FunctionEntry[] = [
   ),
   entry('gcd', [NUMERIC, NUMERIC], NUMERIC, onUnscaled(gcdOf)),
   entry('lcm', [NUMERIC, NUMERIC], NUMERIC, onUnscaled(lcmOf)),
-  entry('scale', [NUMERIC], INT4, (other) => scaleOf(other, (value) => value.scale)),
-  entry('min_scale', [NUMERIC], INT4, (other) =>
-    scaleOf(other, (value) => stripZeros(value).scale),
+  entry('scale', [NUMERIC], INT4, (number) => scaleOf(number, (value) => value.scale)),
+  entry('min_scale', [NUMERIC], INT4, (number) =>
+    scaleOf(number, (value) => stripZeros(value).scale),
   ),
 ];
 

@@ -391,8 +391,8 @@ function trims(name: string, side: Side): FunctionEntry[] {
   return [
     entry(name, [TEXT], TEXT, (value) => trimSet(value, ' ', side)),
     entry(name, [TEXT, TEXT], TEXT, (value, set) => trimSet(value, set, side)),
-    entry(name, [BYTEA, BYTEA], BYTEA, (bytes, other) =>
-      Buffer.from(trimSet(latin1(bytes), latin1(other), side), 'latin1'),
+    entry(name, [BYTEA, BYTEA], BYTEA, (bytes, set) =>
+      Buffer.from(trimSet(latin1(bytes), latin1(set), side), 'latin1'),
     ),
   ];
 }
@@ -430,18 +430,20 @@ const CODES: readonly FunctionEntry[] = [
 ];
 
 const TESTS: readonly FunctionEntry[] = [
-  entry('starts_with', [TEXT, TEXT], BOOL, (text, other) => text.startsWith(other)),
+  entry('starts_with', [TEXT, TEXT], BOOL, (text, start) => text.startsWith(start)),
   entry('like', [TEXT, TEXT], BOOL, (text, pattern) => matchesLike(text, pattern)),
-  entry('like', [BYTEA, BYTEA], BOOL, (bytes, other) => matchesLike(latin1(bytes), latin1(other))),
+  entry('like', [BYTEA, BYTEA], BOOL, (bytes, pattern) =>
+    matchesLike(latin1(bytes), latin1(pattern)),
+  ),
   // LIKE with an ESCAPE clause becomes a call of these functions, with the escape character as the third argument.
-  entry('like_escape', [TEXT, TEXT, TEXT], BOOL, (text, pattern, value) =>
-    matchesLike(text, pattern, false, escapeOf(value)),
+  entry('like_escape', [TEXT, TEXT, TEXT], BOOL, (text, pattern, escape) =>
+    matchesLike(text, pattern, false, escapeOf(escape)),
   ),
-  entry('like_escape', [BYTEA, BYTEA, BYTEA], BOOL, (bytes, other, third) =>
-    matchesLike(latin1(bytes), latin1(other), false, escapeOf(latin1(third))),
+  entry('like_escape', [BYTEA, BYTEA, BYTEA], BOOL, (bytes, pattern, escape) =>
+    matchesLike(latin1(bytes), latin1(pattern), false, escapeOf(latin1(escape))),
   ),
-  entry('ilike_escape', [TEXT, TEXT, TEXT], BOOL, (text, pattern, value) =>
-    matchesLike(text, pattern, true, escapeOf(value)),
+  entry('ilike_escape', [TEXT, TEXT, TEXT], BOOL, (text, pattern, escape) =>
+    matchesLike(text, pattern, true, escapeOf(escape)),
   ),
 ];
 

@@ -261,7 +261,7 @@ function toTimes(): Conversion[][] {
 }
 
 /** Returns the value, or throws `bigint out of range` if it does not fit in 64 bits. */
-export function checkBigint(value: bigint): bigint {
+function checkBigint(value: bigint): bigint {
   if (value > 9223372036854775807n || value < -9223372036854775808n) throw outOfRange('bigint');
   return value;
 }
