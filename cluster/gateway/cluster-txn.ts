@@ -3,11 +3,7 @@
  * `KvTxn` for the SQL layer. Concurrency control is optimistic: writes stay here until COMMIT, which validates the read
  * set.
  *
- * - TXN-1: the first lock request can double as the gather that takes the snapshot. txn-snapshot.ts has the other
- *   cases.
- * - TXN-2: all reads use the snapshot.
- * - TXN-6: lock grants are kept so that COMMIT can verify them.
- * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
+ * Reads all use the snapshot (TXN-2), which txn-snapshot.ts takes. txn-locks.ts takes the locks, and may advance it.
  *
  * Calls must not overlap, except that `rollback` may be called at any time. A call that resumes after the transaction
  * has ended throws `cancelled`.
@@ -19,14 +15,12 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { spanContains, spanCovers, spanHasAll } from '../../src/base/span.ts';
+import { spanHasAll } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import type {
   BeginOptions,
-  FencedKey,
   SkipLockedOptions,
   SkipLockedResult,
   KvCursor,
@@ -48,22 +42,14 @@ import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/base/kv/kv-e
 import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
-import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import type { LockGrant, LockedReply, RangeReply } from '../protocol/requests.ts';
+import type { RangeReply } from '../protocol/requests.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
 import { DeferredPrograms } from './programs/deferred-programs.ts';
 import { KnownRows } from './reads/known-rows.ts';
 import { Grants } from './locks/grants.ts';
-import type { FenceLockPorts } from './locks/range-locks.ts';
-import { lockFences, lockKeys, clockReadingForLocks } from './locks/range-locks.ts';
-import { keysWithUpcoming } from './locks/lock-ahead.ts';
 import { getKeys } from './reads/range-gets.ts';
-import type { SkipLockedPorts } from './locks/skip-locked.ts';
-import { lockFreeRows } from './locks/skip-locked.ts';
-import type { WantedLocks } from './locks/lock-client.ts';
-import { LockClient } from './locks/lock-client.ts';
 import type { CommitInput } from './commit/participants.ts';
 import { ReadSet } from './reads/read-set.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
@@ -79,46 +65,37 @@ import { TxnFences } from './txn-fences.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
-import { MOVED_PAUSE_MS, REQUEST_TIMEOUT_MS } from './txn-services.ts';
+import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
 import { WriteBuffer } from './writes/write-buffer.ts';
 import { meterOf } from '../../src/base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
-import { SINCE } from '../../src/base/version.ts';
+import { TxnLocks } from './locks/txn-locks.ts';
+import type { LockingTxn } from './locks/txn-locks.ts';
 
-/**
- * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
- * only when the snapshot has to advance.
- */
-const SENT_READS_MAX = 16;
-
-export class ClusterTxn implements SessionTxn {
+export class ClusterTxn implements SessionTxn, LockingTxn {
   readonly txnId: TxnId;
   readonly #services: TxnServices;
   readonly #options: BeginOptions;
-  #cancellation: Cancellation;
-  #writes: WriteBuffer;
-  #reads = new ReadSet();
+  cancellation: Cancellation;
+  writes: WriteBuffer;
+  reads = new ReadSet();
   #deferred: DeferredPrograms;
   readonly #followerReads: FollowerReads;
-  readonly #grants: Grants;
+  readonly grants: Grants;
   /** Created on the first lock request, because many transactions lock nothing. */
-  #lockClient: LockClient | undefined;
-  #knownRows: KnownRows | undefined;
+  #createdLocks: TxnLocks | undefined;
+  knownRows: KnownRows | undefined;
   #statement: TxnStatement | undefined;
   #advisor: ReadAdvisor | undefined;
-  /** False once a request for the locks of several statements has been refused. */
-  #mayLockAhead = true;
   /** Created on the first read of a statement that has an advisor. */
   #reservations: TxnReservations | undefined;
-  /** Whether the last lock request included the read set for validation. */
-  #hasSentReads = false;
-  #fences = new TxnFences();
-  /** The value of `#reads.count` at the last mark. Later reads belong to the current statement. */
+  fences = new TxnFences();
+  /** The value of `reads.count` at the last mark. Later reads belong to the current statement. */
   #markedReads = 0;
-  readonly #snapshot: TxnSnapshot;
+  readonly snapshot: TxnSnapshot;
   #keySets: KvKeySet[] | undefined;
   /**
    * The key and sequence number of the first row that the transaction put. The key selects the replicas whose free disk
@@ -133,42 +110,42 @@ export class ClusterTxn implements SessionTxn {
 
   constructor(services: TxnServices, options: BeginOptions) {
     this.#services = services;
-    this.#writes = new WriteBuffer(services.writeRoom);
+    this.writes = new WriteBuffer(services.writeRoom);
     this.#followerReads = new FollowerReads(services);
     this.#options = options;
-    this.#grants = new Grants(options.group);
-    this.#cancellation = cancellationOf(options.signal);
+    this.grants = new Grants(options.group);
+    this.cancellation = cancellationOf(options.signal);
     this.#deferred = new DeferredPrograms(services);
-    this.#snapshot = new TxnSnapshot(services, {
+    this.snapshot = new TxnSnapshot(services, {
       isGated: options.hasLostLately === true,
-      cancellation: () => this.#cancellation,
-      live: () => this.#checkActive(),
+      cancellation: () => this.cancellation,
+      live: () => this.checkActive(),
     });
-    if (options.asOf !== undefined) this.#snapshot.choose(options.asOf);
+    if (options.asOf !== undefined) this.snapshot.choose(options.asOf);
     this.txnId = services.ids.next() as string as TxnId;
     services.env.counters.txnsBegun++;
   }
 
   beginStatement(statement: TxnStatement): void {
-    this.#reads.statement = this.#statement = statement;
+    this.reads.statement = this.#statement = statement;
     this.#advisor = statement.advisor;
     this.#reservations?.reportProgress();
   }
 
   tableUses(): ReturnType<typeof usesOf> {
-    return usesOf(this.#reads, this.#writes, this.#fences, this.#grants.locks);
+    return usesOf(this.reads, this.writes, this.fences, this.grants.locks);
   }
 
   get snapshotTs(): Timestamp | undefined {
-    return this.#snapshot.ts;
+    return this.snapshot.ts;
   }
 
   pinSnapshot(): MaybePromise<Timestamp> {
-    return this.#snapshot.pin();
+    return this.snapshot.pin();
   }
 
   get hasWrites(): boolean {
-    return !this.#writes.isEmpty || this.#fences.hasBumps || !this.#deferred.isEmpty;
+    return !this.writes.isEmpty || this.fences.hasBumps || !this.#deferred.isEmpty;
   }
 
   /**
@@ -176,7 +153,7 @@ export class ClusterTxn implements SessionTxn {
    * reply may supply the snapshot.
    */
   #readTs(byRead?: () => MaybePromise<Timestamp | undefined>): MaybePromise<Timestamp> {
-    return this.#snapshot.read(byRead);
+    return this.snapshot.read(byRead);
   }
 
   /* ---------- reads ---------- */
@@ -188,7 +165,7 @@ export class ClusterTxn implements SessionTxn {
   ): MaybePromise<Uint8Array | undefined> {
     if (this.#deferred.needsFlush(table))
       return thenMaybe(this.#flush(table), () => this.get(k, table, filter));
-    const own = this.#writes.isEmpty ? undefined : this.#writes.get(k);
+    const own = this.writes.isEmpty ? undefined : this.writes.get(k);
     if (own !== undefined) return own ?? undefined;
     return thenMaybe(this.#fetch([k], table, filter), ([value]) => value);
   }
@@ -200,26 +177,26 @@ export class ClusterTxn implements SessionTxn {
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (this.#deferred.needsFlush(table))
       return thenMaybe(this.#flush(table), () => this.getMany(keys, table, filter));
-    return this.#writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
+    return this.writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
   }
 
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
     return this.#deferred.haveRows(keys, (others) => {
-      const rows = this.#writes.overlay(others, (missing) => {
-        this.#reads.addTable(table.tableId);
+      const rows = this.writes.overlay(others, (missing) => {
+        this.reads.addTable(table.tableId);
         const values = this.#valuesOf(missing, table);
-        return thenMaybe(values, (found) => this.#reads.addExistenceChecks(missing, found));
+        return thenMaybe(values, (found) => this.reads.addExistenceChecks(missing, found));
       });
       return thenMaybe(rows, (found) => found.map((row) => row !== undefined));
     });
   }
 
   wrote(key: Key): boolean {
-    return this.#writes.get(key) !== undefined;
+    return this.writes.get(key) !== undefined;
   }
 
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {
-    return this.#scan(span, table, options, () => this.#writes);
+    return this.#scan(span, table, options, () => this.writes);
   }
 
   get atLeaders(): LeaderReads {
@@ -227,13 +204,13 @@ export class ClusterTxn implements SessionTxn {
       maySpread: (span) => !this.hasWrites && hasSeveralLeaders(this.#services, span),
       scan: (spans, table, program, filter) =>
         thenMaybe(this.#readTs(), (ts) => {
-          this.#reads.addTable(table.tableId);
-          for (const span of spans) this.#reads.addSpan(span, filter);
+          this.reads.addTable(table.tableId);
+          for (const span of spans) this.reads.addSpan(span, filter);
           return new DistributedScan(
             this.#services,
             spans,
             { program, table, ts },
-            this.#cancellation,
+            this.cancellation,
           );
         }),
     };
@@ -245,7 +222,7 @@ export class ClusterTxn implements SessionTxn {
         thenMaybe(this.#flush(table), () => this.#fetch(keys, table, filter)),
       scan: (...asked) => this.#scan(...asked),
     };
-    return new TxnView(ports, this.#writes);
+    return new TxnView(ports, this.writes);
   }
 
   #scan(
@@ -254,25 +231,25 @@ export class ClusterTxn implements SessionTxn {
     options: ScanOptions = {},
     writes: () => WriteBuffer,
   ): KvCursor {
-    if (table !== undefined) this.#reads.addTable(table.tableId);
+    if (table !== undefined) this.reads.addTable(table.tableId);
     const reader = this.#readerOf(table, options.filter);
     return new TxnCursor(
       {
         router: this.#services.router,
         reads: this.#followerReads,
         writes,
-        cancellation: () => this.#cancellation,
+        cancellation: () => this.cancellation,
         readTs: (byRead, next) =>
           thenMaybe(this.#flush(table), () => {
             const reserving = reader && this.#reservations?.beforeBatch(reader, next);
             return reserving?.then(() => this.#readTs(byRead)) ?? this.#readTs(byRead);
           }),
-        fences: () => this.#fences.fencesToCheck(table),
+        fences: () => this.fences.fencesToCheck(table),
         onRead: (part) => {
           if (reader !== undefined) this.#reservations?.afterBatch(reader, part);
-          if (!isTrusted(reader)) this.#reads.addSpan(part, options.filter);
+          if (!isTrusted(reader)) this.reads.addSpan(part, options.filter);
         },
-        check: (reply) => this.#check(reply),
+        check: (reply) => this.check(reply),
       },
       span,
       options,
@@ -284,13 +261,13 @@ export class ClusterTxn implements SessionTxn {
     table: TableFence | undefined,
     filter: ReadFilter | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
-    if (table !== undefined) this.#reads.addTable(table.tableId);
+    if (table !== undefined) this.reads.addTable(table.tableId);
     const reader = this.#readerOf(table, filter);
     const reserving =
-      reader && this.#reservations?.beforeGet(reader, keys, this.#fences.fencesToCheck(table));
+      reader && this.#reservations?.beforeGet(reader, keys, this.fences.fencesToCheck(table));
     // The keys join the read set afterwards, because they must not keep the snapshot from moving.
     return thenMaybe(reserving, () => {
-      if (!isTrusted(reader)) this.#reads.addPoints(keys, filter);
+      if (!isTrusted(reader)) this.reads.addPoints(keys, filter);
       return this.#valuesOf(keys, table);
     });
   }
@@ -300,17 +277,17 @@ export class ClusterTxn implements SessionTxn {
     const advisor = this.#advisor;
     if (advisor === undefined || table === undefined) return undefined;
     // A pinned snapshot cannot move after a wait, so waiting would not help.
-    if (this.#snapshot.isPinned) return undefined;
+    if (this.snapshot.isPinned) return undefined;
     this.#reservations ??= new TxnReservations(this.#services, {
       txnId: this.txnId,
-      snapshot: this.#snapshot,
+      snapshot: this.snapshot,
       reads: this.#followerReads,
-      cancellation: () => this.#cancellation,
-      live: () => this.#checkActive(),
-      hasWritesIn: (span) => !this.#writes.isEmpty && this.#writes.touches(span),
+      cancellation: () => this.cancellation,
+      live: () => this.checkActive(),
+      hasWritesIn: (span) => !this.writes.isEmpty && this.writes.touches(span),
       findConflict: async (from, to) => {
-        const change = await this.#revalidate(this.#reads.spans(), from, to);
-        return change && this.#reads.conflictAt(change.key);
+        const change = await this.revalidate(this.reads.spans(), from, to);
+        return change && this.reads.conflictAt(change.key);
       },
     });
     return { advisor, tableId: table.tableId, filter };
@@ -320,22 +297,22 @@ export class ClusterTxn implements SessionTxn {
     keys: readonly Key[],
     table: TableFence | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
-    const known = table && this.#knownRows?.find(keys, table, this.#snapshot.ts);
+    const known = table && this.knownRows?.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return known;
-    const fences = this.#fences.fencesToCheck(table);
+    const fences = this.fences.fencesToCheck(table);
     const byRead = (): MaybePromise<Timestamp | undefined> =>
       this.#takeSnapshotByRead(keys, fences);
     return thenMaybe(this.#readTs(byRead), (readTs) => {
       const ts = isBroken('TXN-2') ? this.#services.hlc.read() : readTs;
       const options = this.#sendOptions();
-      const check = (reply: RangeReply): void => this.#check(reply);
+      const check = (reply: RangeReply): void => this.check(reply);
       const reads = this.#followerReads;
       const values = getKeys(this.#services, keys, { options, reads, ts, fences, check });
       // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
       const key = keys.length === 1 && this.#advisor !== undefined ? keys[0] : undefined;
       if (key === undefined) return values;
       return thenMaybe(values, (found) => {
-        this.#keepRow(key, found[0], table, undefined);
+        this.keepRow(key, found[0], table, undefined);
         return found;
       });
     });
@@ -371,219 +348,9 @@ export class ClusterTxn implements SessionTxn {
       return thenMaybe(this.#flush(before), () => this.lock(keys, table, options));
     }
     this.#reservations?.tracker.noteLock(this.#advisor, table, keys, options);
-    const entering = this.#snapshot.enter();
+    const entering = this.snapshot.enter();
     if (isPromise(entering)) return entering.then(() => this.lock(keys, table, options));
-    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-    const reading =
-      this.#snapshot.ts === undefined ? this.#clockReadingForFirstLock(wanted) : undefined;
-    if (table !== undefined) this.#reads.addTable(table.tableId);
-    if (reading === undefined) {
-      return thenMaybe(this.#readTs(), () => this.#lock(keys, table, options));
-    }
-    this.#snapshot.register();
-    const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
-    // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
-    const extra = this.#keysToPrefetch(descriptor, options);
-    const reply = this.#requestLocks(descriptor, {
-      keys,
-      fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
-        this.#fences.fencesToCheck(each),
-      ),
-      options: extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) },
-      opening: reading,
-    });
-    return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
-      // The reply was not a gather, so take a snapshot and repeat the request. Any locks already granted are kept.
-      if (answer?.isGather !== true) {
-        return thenMaybe(this.#readTs(), () => this.#lock(keys, table, options));
-      }
-      reached('lock: the reply served as the gather');
-      this.#keepGrant(answer.grant, descriptor);
-      this.#snapshot.open(answer.hlc);
-      extra.forEach((each, i) => {
-        this.#keepRow(each.key, answer.rows[keys.length + i]?.value, each.table, undefined);
-      });
-      this.#keepRows(keys, answer, table, options.strength);
-      return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
-    });
-  }
-
-  #keysToPrefetch(
-    range: RangeDescriptor,
-    { prefetch, alsoRead }: LockOptions,
-  ): readonly FencedKey[] {
-    const { router, self } = this.#services;
-    if (prefetch === undefined || alsoRead !== undefined) return [];
-    if (router.leaderOf(range.rangeId) === self) return [];
-    return prefetch().filter(({ key }) => spanContains(range, key));
-  }
-
-  /**
-   * Returns this node's clock reading if the request for these locks can double as the transaction's gather (TXN-1).
-   * Returns undefined if the transaction has already read something, or needs a clock round.
-   */
-  #clockReadingForFirstLock(keys: readonly Key[]): Timestamp | undefined {
-    const isFirst = !this.#snapshot.isGathering && this.#reads.count === 0;
-    return isFirst && !isBroken('TXN-1') ? clockReadingForLocks(this.#services, keys) : undefined;
-  }
-
-  #lock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    if (keys.length > 0) {
-      const isPlain = table !== undefined && options.alsoRead === undefined;
-      const known = isPlain
-        ? this.#knownRows?.find(keys, table, this.#snapshot.ts, options.strength)
-        : undefined;
-      if (known !== undefined) return keys.map((key, i) => this.#lockedRow(key, known[i]));
-      const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
-      if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
-        const ahead = isPlain ? this.#lockAhead(descriptor, keys, table, options) : undefined;
-        return ahead ?? this.#lockInRange(descriptor, keys, table, options);
-      }
-    }
-    return this.#lockSlow(keys, table, options);
-  }
-
-  /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
-  #lockAhead(
-    range: RangeDescriptor,
-    keys: readonly Key[],
-    table: TableFence,
-    options: LockOptions,
-  ): Promise<LockedRow[]> | undefined {
-    const upcoming = this.#statement?.upcomingLocks;
-    if (upcoming === undefined || !this.#mayLockAhead || !this.#deferred.isEmpty) return undefined;
-    const { router, self, version } = this.#services;
-    if (version.current < SINCE.lockAhead) return undefined;
-    if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
-    // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
-    if (keys.some((key) => this.#grants.locks.has(key))) return undefined;
-    const { strength } = options;
-    const tables = keysWithUpcoming(
-      { keys, table, strength },
-      upcoming(),
-      range,
-      this.#grants.locks,
-    );
-    if (tables === undefined || this.#grants.needsSpans([...tables.keys()])) return undefined;
-    return this.#tryLockAll(range, tables, options).then((values) =>
-      values === undefined
-        ? this.#lock(keys, table, options)
-        : keys.map((key) => this.#lockedRow(key, values.get(key))),
-    );
-  }
-
-  /** Locks all the keys and returns their values. Returns undefined if one is not free, or the range has changed. */
-  async #tryLockAll(
-    range: RangeDescriptor,
-    tables: ReadonlyMap<Key, TableFence>,
-    { strength, timeoutMs }: LockOptions,
-  ): Promise<ReadonlyMap<Key, Uint8Array | undefined> | undefined> {
-    const keys = [...tables.keys()];
-    const fences = [...new Set(tables.values())].flatMap((each) =>
-      this.#fences.fencesToCheck(each),
-    );
-    const options = { strength, timeoutMs, wait: 'nowait' } as const;
-    let reply: LockedReply | undefined;
-    try {
-      reply = await this.#requestLocks(range, { keys, fences, options, isAhead: true });
-    } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
-      this.#grants.noteSkipped(new Set(keys));
-    }
-    this.#mayLockAhead = reply !== undefined;
-    if (reply === undefined) return undefined;
-    await this.#onLocked(range, reply);
-    const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
-    for (const [key, table] of tables) this.#keepRow(key, values.get(key), table, strength);
-    return values;
-  }
-
-  async #lockSlow(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    { alsoRead = [], ...options }: LockOptions,
-  ): Promise<LockedRow[]> {
-    const rows = await lockKeys(this.#services.router, keys, (range, here) =>
-      this.#lockInRange(range, here, table, options),
-    );
-    if (alsoRead.length === 0) return rows;
-    const values = await this.getMany(alsoRead, undefined);
-    return [...rows, ...alsoRead.map((key, i) => ({ key, value: values[i] }))];
-  }
-
-  /** Locks keys that lie in one range. If the range has split or merged, the keys are routed again. */
-  #lockInRange(
-    descriptor: RangeDescriptor,
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    const reply = this.#requestLocks(descriptor, {
-      keys,
-      fences: this.#fences.fencesToCheck(table),
-      options,
-    });
-    return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
-      if (answer === undefined) {
-        return this.#pause().then(() => this.#lockSlow(keys, table, options));
-      }
-      const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-      return thenMaybe(this.#onLocked(descriptor, answer), () => {
-        this.#keepRows(keys, answer, table, options.strength);
-        return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
-      });
-    });
-  }
-
-  #keepRows(
-    keys: readonly Key[],
-    { rows }: LockedReply,
-    table: TableFence | undefined,
-    strength: LockStrength,
-  ): void {
-    keys.forEach((key, i) => this.#keepRow(key, rows[i]?.value, table, strength));
-  }
-
-  /** Keeps the value of a row that was locked or read. The snapshot must already include that value. */
-  #keepRow(
-    key: Key,
-    value: Uint8Array | undefined,
-    table: TableFence | undefined,
-    strength: LockStrength | undefined,
-  ): void {
-    const { ts } = this.#snapshot;
-    if (table === undefined || ts === undefined) return;
-    (this.#knownRows ??= new KnownRows()).add({ key, value, strength, table }, ts);
-  }
-
-  #lockedRow(key: Key, value: Uint8Array | undefined): LockedRow {
-    if (!isBroken('TXN-6')) this.#reads.addPoint(key);
-    const own = this.#writes.isEmpty ? undefined : this.#writes.get(key);
-    return { key, value: own === undefined ? value : (own ?? undefined) };
-  }
-
-  #requestLocks(
-    descriptor: RangeDescriptor,
-    wanted: WantedLocks,
-  ): MaybePromise<LockedReply | undefined> {
-    this.#lockClient ??= new LockClient(this.#services, {
-      txnId: this.txnId,
-      grants: this.#grants,
-      cancellation: () => this.#cancellation,
-      live: () => this.#checkActive(),
-      onLost: () => (this.#outcome = 'lost'),
-      snapshot: () => this.#snapshot.ts ?? (0 as Timestamp),
-      readsIn: (range) => {
-        this.#hasSentReads = this.#reads.spans().length <= SENT_READS_MAX;
-        return this.#hasSentReads ? this.#reads.within(range) : [];
-      },
-      check: (reply) => this.#check(reply),
-    });
-    return this.#lockClient.lock(descriptor, wanted);
+    return this.#locks.lock(keys, table, options);
   }
 
   lockSkipLocked(
@@ -594,57 +361,35 @@ export class ClusterTxn implements SessionTxn {
     if (this.#deferred.needsFlush('any')) {
       return thenMaybe(this.#flush('any'), () => this.lockSkipLocked(keys, table, options));
     }
-    if (table !== undefined) this.#reads.addTable(table.tableId);
-    const ports: SkipLockedPorts = {
-      router: this.#services.router,
-      lock: (descriptor, wanted) => {
-        const fences = this.#fences.fencesToCheck(table);
-        const skipping = { strength: options.strength, wait: 'skip', timeoutMs: 0 } as const;
-        return this.#requestLocks(descriptor, { ...wanted, fences, options: skipping });
-      },
-      keepGrant: (grant, range) => this.#keepGrant(grant, range),
-      moveSnapshot: (descriptor, reply) => this.#onLocked(descriptor, reply),
-      giveBack: (unwanted) => this.#grants.giveBack(unwanted, this.#services.router, this.txnId),
-      ownValue: (key) => (this.#writes.isEmpty ? undefined : this.#writes.get(key)),
-      onRow: (key, value) => {
-        this.#reads.addPoint(key);
-        this.#keepRow(key, value, table, options.strength);
-      },
-      pause: () => this.#pause(),
-    };
-    return thenMaybe(this.#readTs(), () => lockFreeRows(ports, keys, options));
+    return this.#locks.lockSkipLocked(keys, table, options);
   }
 
-  #keepGrant(grant: LockGrant, range: RangeDescriptor): void {
-    this.#checkActive();
-    this.#grants.keep(grant, range);
+  get #locks(): TxnLocks {
+    return (this.#createdLocks ??= new TxnLocks(this.#services, this));
   }
 
-  /**
-   * Records the grant. If a locked row is newer than the snapshot, advances the snapshot after validating the earlier
-   * reads (TXN-13).
-   */
-  #onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
-    this.#keepGrant(reply.grant, descriptor);
-    const from = this.#snapshot.ts ?? (0 as Timestamp);
-    if (reply.newestTs <= from) return undefined;
-    this.#snapshot.requireMovable();
-    reached('lock: the snapshot was advanced to a newer row version');
-    if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#movedError(reply.changedKey);
-    const others =
-      !this.#hasSentReads || this.#reads.spans().some((span) => !spanCovers(descriptor, span));
-    if (!others || isBroken('TXN-13')) {
-      this.#snapshot.move(reply.hlc);
-      return undefined;
-    }
-    return this.#revalidate(this.#reads.spans(), from, reply.hlc).then((change) => {
-      if (change !== undefined) throw this.#movedError(change.key);
-      this.#snapshot.move(reply.hlc);
-    });
+  get upcomingLocks(): TxnStatement['upcomingLocks'] {
+    return this.#deferred.isEmpty ? this.#statement?.upcomingLocks : undefined;
   }
 
-  #movedError(changedKey: Key | undefined): KvError {
-    if (this.#reads.count > this.#markedReads) {
+  noteLost(): void {
+    this.#outcome = 'lost';
+  }
+
+  /** Keeps the value of a row that was locked or read. The snapshot must already include that value. */
+  keepRow(
+    key: Key,
+    value: Uint8Array | undefined,
+    table: TableFence | undefined,
+    strength: LockStrength | undefined,
+  ): void {
+    const { ts } = this.snapshot;
+    if (table === undefined || ts === undefined) return;
+    (this.knownRows ??= new KnownRows()).add({ key, value, strength, table }, ts);
+  }
+
+  movedError(changedKey: Key | undefined): KvError {
+    if (this.reads.count > this.#markedReads) {
       return new KvError(
         'snapshot_moved',
         'another transaction changed data that this statement read',
@@ -655,17 +400,17 @@ export class ClusterTxn implements SessionTxn {
 
   #conflictAt(key: Key | undefined): KvError {
     this.#outcome = 'lost';
-    const conflict = this.#reads.conflictAt(key);
+    const conflict = this.reads.conflictAt(key);
     this.#reservations?.noteFailure(conflict);
     return conflict;
   }
 
-  #revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined> {
+  revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined> {
     return revalidate(this.#services, spans, {
       from,
       to,
       options: this.#sendOptions(),
-      check: (reply) => this.#check(reply),
+      check: (reply) => this.check(reply),
     });
   }
 
@@ -685,14 +430,14 @@ export class ClusterTxn implements SessionTxn {
     }
     this.#beforeWrite(table);
     if (table !== undefined) this.#reservations?.tracker.noteWrite(this.#advisor, table.tableId, k);
-    this.#writes.set(k, value);
+    this.writes.set(k, value);
     this.#checkSize(k, value === null ? 'delete' : 'put');
   }
 
   putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
     return thenMaybe(this.#flush(table), () => {
       this.#beforeWrite(table);
-      this.#writes.setAll(part);
+      this.writes.setAll(part);
       if (part.from < part.to) this.#checkSize(part.rows.key(part.from), 'put');
     });
   }
@@ -700,36 +445,36 @@ export class ClusterTxn implements SessionTxn {
   async putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
     const unchanged = await unchangedRows(this.#services.versions, parts, await this.#readTs());
     this.#beforeWrite(table);
-    for (const span of unchanged.spans) this.#reads.addSpan(span);
+    for (const span of unchanged.spans) this.reads.addSpan(span);
     for (const part of unchanged.parts) {
-      this.#writes.setAll(part, unchanged.isBulk);
+      this.writes.setAll(part, unchanged.isBulk);
       if (part.from < part.to) this.#checkSize(part.rows.key(part.from), 'put');
     }
     return unchanged.isAll;
   }
 
   newKeySet(): KvKeySet {
-    this.#checkActive();
+    this.checkActive();
     const keys = new SpilledKeys(this.#services.writeRoom);
     (this.#keySets ??= []).push(keys);
     return keys;
   }
 
   #beforeWrite(table: TableFence | undefined): void {
-    this.#checkActive();
+    this.checkActive();
     // Add the table's schema fence to the read set. The commit checks that the planned schema version is still current.
-    if (table !== undefined && this.#fences.notePlanned(table, this.#writes.seq)) {
-      this.#reads.addTable(table.tableId);
+    if (table !== undefined && this.fences.notePlanned(table, this.writes.seq)) {
+      this.reads.addTable(table.tableId);
     }
   }
 
   #checkSize(key: Key, write: 'put' | 'delete'): void {
     if (this.#firstPut === undefined && write === 'put' && isRowKey(key)) {
       this.#firstPut = key;
-      this.#firstPutSeq = this.#writes.seq;
+      this.#firstPutSeq = this.writes.seq;
     }
-    checkDiskSpace(this.#services, key, this.#writes.sizeBytes, write);
-    if (this.#writes.sizeBytes > this.#options.txnMaxBytes) {
+    checkDiskSpace(this.#services, key, this.writes.sizeBytes, write);
+    if (this.writes.sizeBytes > this.#options.txnMaxBytes) {
       const max = this.#options.txnMaxBytes;
       throw new KvError(
         'too_large',
@@ -740,27 +485,16 @@ export class ClusterTxn implements SessionTxn {
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.#flush('any');
-    await this.#readTs();
-    const ports: FenceLockPorts = {
-      router: this.#services.router,
-      pause: () => this.#pause(),
-      lock: (range, wanted) => this.#requestLocks(range, wanted),
-      onLocked: (range, reply) =>
-        this.#snapshot.isPinned && options.strength === 'key share'
-          ? this.#keepGrant(reply.grant, range)
-          : this.#onLocked(range, reply),
-    };
-    await lockFences(ports, tableId, options);
-    this.#reads.addTable(tableId);
+    await this.#locks.lockTable(tableId, options);
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
     if (fence.isUnused === true) {
       await this.#readTs();
-      this.#reads.addTable(fence.tableId);
+      this.reads.addTable(fence.tableId);
     } else await this.lockTable(fence.tableId, options);
     // The fence update gets its own write sequence number, so that ROLLBACK TO can undo it.
-    this.#fences.bump(fence, this.#writes.takeSeq());
+    this.fences.bump(fence, this.writes.takeSeq());
   }
 
   /* ---------- deferred programs (TXN-17) ---------- */
@@ -773,56 +507,56 @@ export class ClusterTxn implements SessionTxn {
   }
 
   tryDefer(program: RowProgram): boolean {
-    this.#checkActive();
+    this.checkActive();
     const { table } = program;
     const isKnown = (row: Key): boolean =>
-      this.#writes.get(row) !== undefined || this.#reads.has(row);
-    const { seq } = this.#writes;
+      this.writes.get(row) !== undefined || this.reads.has(row);
+    const { seq } = this.writes;
     if (!this.#deferred.tryAdd(program, seq + 1, isKnown)) return false;
-    this.#writes.takeSeq();
-    if (this.#fences.notePlanned(table, seq)) this.#reads.addTable(table.tableId);
+    this.writes.takeSeq();
+    if (this.fences.notePlanned(table, seq)) this.reads.addTable(table.tableId);
     return true;
   }
 
   #flush(table: TableFence | 'any' | undefined): MaybePromise<void> {
-    return this.#deferred.flush(this, () => this.#writes.seq, table);
+    return this.#deferred.flush(this, () => this.writes.seq, table);
   }
 
   /* ---------- savepoints and statement restarts ---------- */
 
   mark(): KvMark {
-    this.#markedReads = this.#reads.count;
+    this.#markedReads = this.reads.count;
     return {
-      writeSeq: this.#writes.seq,
-      readCount: this.#reads.count,
-      lockCount: this.#grants.count,
+      writeSeq: this.writes.seq,
+      readCount: this.reads.count,
+      lockCount: this.grants.count,
     };
   }
 
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
-    this.#reads.dropFiltersSince(mark.readCount);
-    this.#knownRows = undefined;
-    this.#grants.releaseSince(mark.lockCount, this.#services.router, this.txnId);
+    this.reads.dropFiltersSince(mark.readCount);
+    this.knownRows = undefined;
+    this.grants.releaseSince(mark.lockCount, this.#services.router, this.txnId);
   }
 
   whenUnlocked(): MaybePromise<void> {
-    return this.#grants.whenUnlocked();
+    return this.grants.whenUnlocked();
   }
 
   get readCount(): number {
-    return this.#reads.count;
+    return this.reads.count;
   }
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {
-    this.#reads.dropSince(readCount, within);
+    this.reads.dropSince(readCount, within);
   }
 
   #dropWrites(mark: KvMark): void {
-    this.#writes.rollbackTo(mark.writeSeq);
+    this.writes.rollbackTo(mark.writeSeq);
     if (mark.writeSeq < this.#firstPutSeq) this.#firstPut = undefined;
     this.#deferred.rollbackTo(mark.writeSeq);
-    this.#fences.rollbackTo(mark.writeSeq);
+    this.fences.rollbackTo(mark.writeSeq);
   }
 
   /**
@@ -830,15 +564,15 @@ export class ClusterTxn implements SessionTxn {
    * it again.
    */
   async restart(mark: KvMark): Promise<void> {
-    this.#snapshot.requireMovable();
+    this.snapshot.requireMovable();
     this.#dropWrites(mark);
     this.forgetReads(mark);
     const from = await this.#readTs();
-    const to = await meterRound(meterOf(this.#cancellation), this.#services.clock.tryGather());
-    this.#checkActive();
-    const change = await this.#revalidate(this.#reads.spans(), from, to);
+    const to = await meterRound(meterOf(this.cancellation), this.#services.clock.tryGather());
+    this.checkActive();
+    const change = await this.revalidate(this.reads.spans(), from, to);
     if (change !== undefined) throw this.#conflictAt(change.key);
-    this.#snapshot.move(to);
+    this.snapshot.move(to);
   }
 
   async beginReplay(): Promise<SetAside> {
@@ -847,23 +581,23 @@ export class ClusterTxn implements SessionTxn {
     }
     const from = await this.#readTs();
     await this.#aborting;
-    const to = await meterRound(meterOf(this.#cancellation), this.#services.clock.tryGather());
-    this.#checkActive();
-    const old = [this.#writes, this.#reads, this.#deferred, this.#fences] as const;
+    const to = await meterRound(meterOf(this.cancellation), this.#services.clock.tryGather());
+    this.checkActive();
+    const old = [this.writes, this.reads, this.#deferred, this.fences] as const;
     const counts = [this.#markedReads, this.#firstPut, this.#firstPutSeq] as const;
-    this.#writes = new WriteBuffer(this.#services.writeRoom);
-    this.#reads = new ReadSet();
+    this.writes = new WriteBuffer(this.#services.writeRoom);
+    this.reads = new ReadSet();
     this.#deferred = new DeferredPrograms(this.#services);
-    this.#fences = new TxnFences();
+    this.fences = new TxnFences();
     [this.#markedReads, this.#firstPut, this.#firstPutSeq] = [0, undefined, 0];
-    this.#snapshot.move(to);
+    this.snapshot.move(to);
     return {
       keep: () => old[0].close(),
       undo: () => {
-        this.#writes.close();
-        [this.#writes, this.#reads, this.#deferred, this.#fences] = old;
+        this.writes.close();
+        [this.writes, this.reads, this.#deferred, this.fences] = old;
         [this.#markedReads, this.#firstPut, this.#firstPutSeq] = counts;
-        this.#snapshot.move(from);
+        this.snapshot.move(from);
       },
     };
   }
@@ -871,7 +605,7 @@ export class ClusterTxn implements SessionTxn {
   /* ---------- commit and rollback ---------- */
 
   commit(mayReplay = false): MaybePromise<Timestamp> {
-    this.#checkActive();
+    this.checkActive();
     if (!this.hasWrites) return this.#commitReadOnly();
     const ts = this.#readTs();
     const committing = thenMaybe(ts, (readTs) => this.#commitWithDiskCheck(readTs));
@@ -884,9 +618,9 @@ export class ClusterTxn implements SessionTxn {
       (done) => {
         this.#outcome = 'committed';
         this.#end();
-        if (!this.#fences.hasBumps) return done;
+        if (!this.fences.hasBumps) return done;
         return this.#services.schemaInvalidations
-          .broadcast(this.#fences.invalidations())
+          .broadcast(this.fences.invalidations())
           .then(() => done);
       },
       (error: unknown) => {
@@ -900,14 +634,14 @@ export class ClusterTxn implements SessionTxn {
 
   #commitWithDiskCheck(readTs: Timestamp): MaybePromise<Timestamp> {
     const { disks, router } = this.#services;
-    const { sizeBytes } = this.#writes;
+    const { sizeBytes } = this.writes;
     if (this.#firstPut === undefined || !disks.isCounted(sizeBytes)) {
       return this.#commitWrites(readTs);
     }
     return disks.admit(router.find(this.#firstPut).replicas, sizeBytes, {
       checkLive: () => {
-        this.#checkActive();
-        if (this.#cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
+        this.checkActive();
+        if (this.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
       },
       commit: () => this.#commitWrites(readTs),
     });
@@ -923,7 +657,7 @@ export class ClusterTxn implements SessionTxn {
       // as a conflict.
       this.mark();
       return thenMaybe(this.#flush('any'), () =>
-        commitTxn(this.#services, this.#commitInput(this.#snapshot.ts ?? readTs)),
+        commitTxn(this.#services, this.#commitInput(this.snapshot.ts ?? readTs)),
       );
     });
   }
@@ -932,19 +666,19 @@ export class ClusterTxn implements SessionTxn {
     return {
       txnId: this.txnId,
       readTs,
-      reads: this.#reads,
-      writes: this.#writes,
+      reads: this.reads,
+      writes: this.writes,
       deferred: this.#deferred.list,
-      locks: this.#grants.locks,
-      grants: this.#grants,
-      fenceWrites: this.#fences.bumps(),
-      planned: this.#fences.planned(),
-      meter: meterOf(this.#cancellation),
+      locks: this.grants.locks,
+      grants: this.grants,
+      fenceWrites: this.fences.bumps(),
+      planned: this.fences.planned(),
+      meter: meterOf(this.cancellation),
       onAborting: (aborting) => {
         this.#aborting = aborting;
       },
       onReleased: (rangeId) => {
-        this.#grants.noteReleased(rangeId);
+        this.grants.noteReleased(rangeId);
         this.#reservations?.noteReleased(rangeId);
       },
     };
@@ -952,14 +686,14 @@ export class ClusterTxn implements SessionTxn {
 
   /** Commits a transaction without writes. It only has to verify that it still holds its locks (TXN-6). */
   #commitReadOnly(): MaybePromise<Timestamp> {
-    const readTs = this.#snapshot.ts ?? (0 as Timestamp);
+    const readTs = this.snapshot.ts ?? (0 as Timestamp);
     const { counters } = this.#services.env;
-    if (this.#grants.isEmpty) {
+    if (this.grants.isEmpty) {
       counters.txnsReadOnly++;
       this.#end();
       return readTs;
     }
-    const checked = this.#grants.check(this.#services.router, this.txnId, this.#sendOptions());
+    const checked = this.grants.check(this.#services.router, this.txnId, this.#sendOptions());
     const held = checked.then(() => {
       counters.txnsReadOnly++;
       return readTs;
@@ -975,7 +709,7 @@ export class ClusterTxn implements SessionTxn {
   }
 
   listenTo(signal: AbortSignal): void {
-    this.#cancellation = cancellationOf(signal);
+    this.cancellation = cancellationOf(signal);
   }
 
   /**
@@ -988,20 +722,20 @@ export class ClusterTxn implements SessionTxn {
     const { router, census, env } = this.#services;
     env.counters.txnsEnded++;
     this.#reservations?.end(this.hasWrites, this.#outcome === 'lost');
-    this.#writes.close();
+    this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
-    this.#snapshot.close(this.#outcome);
-    if (this.#grants.release(router, this.txnId, isAwaited)) census.leave(this.txnId);
+    this.snapshot.close(this.#outcome);
+    if (this.grants.release(router, this.txnId, isAwaited)) census.leave(this.txnId);
   }
 
   /* ---------- helpers ---------- */
 
-  #checkActive(): void {
+  checkActive(): void {
     if (this.#isEnded) throw new KvError('cancelled', 'the transaction has ended');
   }
 
-  #check(reply: RangeReply): void {
-    this.#checkActive();
+  check(reply: RangeReply): void {
+    this.checkActive();
     if (reply.kind === 'schemaMismatch')
       throw new SchemaMismatch(reply.tableId, reply.foundVersion);
     if (reply.kind === 'tooOld')
@@ -1012,10 +746,6 @@ export class ClusterTxn implements SessionTxn {
   }
 
   #sendOptions(): SendOptions {
-    return { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: this.#cancellation };
-  }
-
-  #pause(): Promise<void> {
-    return this.#services.env.scheduler.sleep(MOVED_PAUSE_MS);
+    return { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: this.cancellation };
   }
 }

@@ -1,0 +1,377 @@
+/**
+ * Takes the row and table locks of one transaction, and reconciles what they return with its snapshot.
+ *
+ * - TXN-1: the first lock request can double as the gather that takes the snapshot.
+ * - TXN-6: lock grants are kept so that COMMIT can verify them.
+ * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
+ */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
+import type { TxnId } from '../../../src/base/ids.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { spanContains, spanCovers, spanHasAll } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type {
+  FencedKey,
+  SkipLockedOptions,
+  SkipLockedResult,
+  LockOptions,
+  LockedRow,
+  SessionTxn,
+  TableFence,
+  TxnStatement,
+} from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { LockGrant, LockedReply, RangeReply } from '../../protocol/requests.ts';
+import type { KnownRows } from '../reads/known-rows.ts';
+import type { Grants } from './grants.ts';
+import type { FenceLockPorts } from './range-locks.ts';
+import { lockFences, lockKeys, clockReadingForLocks } from './range-locks.ts';
+import { keysWithUpcoming } from './lock-ahead.ts';
+import type { SkipLockedPorts } from './skip-locked.ts';
+import { lockFreeRows } from './skip-locked.ts';
+import type { WantedLocks } from './lock-client.ts';
+import { LockClient } from './lock-client.ts';
+import type { ReadSet } from '../reads/read-set.ts';
+import type { Change } from '../reads/revalidation.ts';
+import type { TxnFences } from '../txn-fences.ts';
+import type { TxnServices } from '../txn-services.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import { MOVED_PAUSE_MS } from '../txn-services.ts';
+import type { WriteBuffer } from '../writes/write-buffer.ts';
+import { SINCE } from '../../../src/base/version.ts';
+
+/**
+ * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
+ * only when the snapshot has to advance.
+ */
+const SENT_READS_MAX = 16;
+
+/** The transaction that takes the locks. A replay replaces its buffers, so they must not be cached. */
+export interface LockingTxn extends Pick<SessionTxn, 'getMany'> {
+  readonly txnId: TxnId;
+  readonly snapshot: TxnSnapshot;
+  readonly grants: Grants;
+  readonly reads: ReadSet;
+  readonly writes: WriteBuffer;
+  readonly fences: TxnFences;
+  readonly knownRows: KnownRows | undefined;
+  readonly cancellation: Cancellation;
+  /** Undefined if the locks of later statements must not be taken now. */
+  readonly upcomingLocks: TxnStatement['upcomingLocks'];
+  keepRow(
+    key: Key,
+    value: Uint8Array | undefined,
+    table: TableFence | undefined,
+    strength: LockStrength | undefined,
+  ): void;
+  revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined>;
+  /** Returns the error for a snapshot that cannot advance, because a read has changed. */
+  movedError(changedKey: Key | undefined): KvError;
+  /** Records that the transaction aborts because of another one. */
+  noteLost(): void;
+  /** Throws `cancelled` if the transaction has ended. */
+  checkActive(): void;
+  /** Like `checkActive`, and also throws if the reply reports a changed schema or a snapshot that is too old. */
+  check(reply: RangeReply): void;
+}
+
+export class TxnLocks {
+  readonly #services: TxnServices;
+  readonly #txn: LockingTxn;
+  #lockClient: LockClient | undefined;
+  /** False once a request for the locks of several statements has been refused. */
+  #mayLockAhead = true;
+  /** Whether the last lock request included the read set for validation. */
+  #hasSentReads = false;
+
+  constructor(services: TxnServices, txn: LockingTxn) {
+    this.#services = services;
+    this.#txn = txn;
+  }
+
+  lock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+    const reading =
+      this.#txn.snapshot.ts === undefined ? this.#clockReadingForFirstLock(wanted) : undefined;
+    if (table !== undefined) this.#txn.reads.addTable(table.tableId);
+    if (reading === undefined) {
+      return thenMaybe(this.#txn.snapshot.read(), () => this.#lock(keys, table, options));
+    }
+    this.#txn.snapshot.register();
+    const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
+    // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
+    const extra = this.#keysToPrefetch(descriptor, options);
+    const reply = this.#requestLocks(descriptor, {
+      keys,
+      fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
+        this.#txn.fences.fencesToCheck(each),
+      ),
+      options: extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) },
+      opening: reading,
+    });
+    return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
+      // The reply was not a gather, so take a snapshot and repeat the request. Any locks already granted are kept.
+      if (answer?.isGather !== true) {
+        return thenMaybe(this.#txn.snapshot.read(), () => this.#lock(keys, table, options));
+      }
+      reached('lock: the reply served as the gather');
+      this.#keepGrant(answer.grant, descriptor);
+      this.#txn.snapshot.open(answer.hlc);
+      extra.forEach((each, i) => {
+        this.#txn.keepRow(each.key, answer.rows[keys.length + i]?.value, each.table, undefined);
+      });
+      this.#keepRows(keys, answer, table, options.strength);
+      return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
+    });
+  }
+
+  #keysToPrefetch(
+    range: RangeDescriptor,
+    { prefetch, alsoRead }: LockOptions,
+  ): readonly FencedKey[] {
+    const { router, self } = this.#services;
+    if (prefetch === undefined || alsoRead !== undefined) return [];
+    if (router.leaderOf(range.rangeId) === self) return [];
+    return prefetch().filter(({ key }) => spanContains(range, key));
+  }
+
+  /**
+   * Returns this node's clock reading if the request for these locks can double as the transaction's gather (TXN-1).
+   * Returns undefined if the transaction has already read something, or needs a clock round.
+   */
+  #clockReadingForFirstLock(keys: readonly Key[]): Timestamp | undefined {
+    const isFirst = !this.#txn.snapshot.isGathering && this.#txn.reads.count === 0;
+    return isFirst && !isBroken('TXN-1') ? clockReadingForLocks(this.#services, keys) : undefined;
+  }
+
+  #lock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    if (keys.length > 0) {
+      const isPlain = table !== undefined && options.alsoRead === undefined;
+      const known = isPlain
+        ? this.#txn.knownRows?.find(keys, table, this.#txn.snapshot.ts, options.strength)
+        : undefined;
+      if (known !== undefined) return keys.map((key, i) => this.#lockedRow(key, known[i]));
+      const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
+      if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
+        const ahead = isPlain ? this.#lockAhead(descriptor, keys, table, options) : undefined;
+        return ahead ?? this.#lockInRange(descriptor, keys, table, options);
+      }
+    }
+    return this.#lockSlow(keys, table, options);
+  }
+
+  /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
+  #lockAhead(
+    range: RangeDescriptor,
+    keys: readonly Key[],
+    table: TableFence,
+    options: LockOptions,
+  ): Promise<LockedRow[]> | undefined {
+    const upcoming = this.#txn.upcomingLocks;
+    if (upcoming === undefined || !this.#mayLockAhead) return undefined;
+    const { router, self, version } = this.#services;
+    if (version.current < SINCE.lockAhead) return undefined;
+    if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
+    // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
+    if (keys.some((key) => this.#txn.grants.locks.has(key))) return undefined;
+    const { strength } = options;
+    const tables = keysWithUpcoming(
+      { keys, table, strength },
+      upcoming(),
+      range,
+      this.#txn.grants.locks,
+    );
+    if (tables === undefined || this.#txn.grants.needsSpans([...tables.keys()])) return undefined;
+    return this.#tryLockAll(range, tables, options).then((values) =>
+      values === undefined
+        ? this.#lock(keys, table, options)
+        : keys.map((key) => this.#lockedRow(key, values.get(key))),
+    );
+  }
+
+  /** Locks all the keys and returns their values. Returns undefined if one is not free, or the range has changed. */
+  async #tryLockAll(
+    range: RangeDescriptor,
+    tables: ReadonlyMap<Key, TableFence>,
+    { strength, timeoutMs }: LockOptions,
+  ): Promise<ReadonlyMap<Key, Uint8Array | undefined> | undefined> {
+    const keys = [...tables.keys()];
+    const fences = [...new Set(tables.values())].flatMap((each) =>
+      this.#txn.fences.fencesToCheck(each),
+    );
+    const options = { strength, timeoutMs, wait: 'nowait' } as const;
+    let reply: LockedReply | undefined;
+    try {
+      reply = await this.#requestLocks(range, { keys, fences, options, isAhead: true });
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+      this.#txn.grants.noteSkipped(new Set(keys));
+    }
+    this.#mayLockAhead = reply !== undefined;
+    if (reply === undefined) return undefined;
+    await this.#onLocked(range, reply);
+    const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
+    for (const [key, table] of tables) this.#txn.keepRow(key, values.get(key), table, strength);
+    return values;
+  }
+
+  async #lockSlow(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    { alsoRead = [], ...options }: LockOptions,
+  ): Promise<LockedRow[]> {
+    const rows = await lockKeys(this.#services.router, keys, (range, here) =>
+      this.#lockInRange(range, here, table, options),
+    );
+    if (alsoRead.length === 0) return rows;
+    const values = await this.#txn.getMany(alsoRead, undefined);
+    return [...rows, ...alsoRead.map((key, i) => ({ key, value: values[i] }))];
+  }
+
+  /** Locks keys that lie in one range. If the range has split or merged, the keys are routed again. */
+  #lockInRange(
+    descriptor: RangeDescriptor,
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    const reply = this.#requestLocks(descriptor, {
+      keys,
+      fences: this.#txn.fences.fencesToCheck(table),
+      options,
+    });
+    return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
+      if (answer === undefined) {
+        return this.#pause().then(() => this.#lockSlow(keys, table, options));
+      }
+      const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+      return thenMaybe(this.#onLocked(descriptor, answer), () => {
+        this.#keepRows(keys, answer, table, options.strength);
+        return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
+      });
+    });
+  }
+
+  #keepRows(
+    keys: readonly Key[],
+    { rows }: LockedReply,
+    table: TableFence | undefined,
+    strength: LockStrength,
+  ): void {
+    keys.forEach((key, i) => this.#txn.keepRow(key, rows[i]?.value, table, strength));
+  }
+
+  #lockedRow(key: Key, value: Uint8Array | undefined): LockedRow {
+    if (!isBroken('TXN-6')) this.#txn.reads.addPoint(key);
+    const own = this.#txn.writes.isEmpty ? undefined : this.#txn.writes.get(key);
+    return { key, value: own === undefined ? value : (own ?? undefined) };
+  }
+
+  #requestLocks(
+    descriptor: RangeDescriptor,
+    wanted: WantedLocks,
+  ): MaybePromise<LockedReply | undefined> {
+    this.#lockClient ??= new LockClient(this.#services, {
+      txnId: this.#txn.txnId,
+      grants: this.#txn.grants,
+      cancellation: () => this.#txn.cancellation,
+      live: () => this.#txn.checkActive(),
+      onLost: () => this.#txn.noteLost(),
+      snapshot: () => this.#txn.snapshot.ts ?? (0 as Timestamp),
+      readsIn: (range) => {
+        this.#hasSentReads = this.#txn.reads.spans().length <= SENT_READS_MAX;
+        return this.#hasSentReads ? this.#txn.reads.within(range) : [];
+      },
+      check: (reply) => this.#txn.check(reply),
+    });
+    return this.#lockClient.lock(descriptor, wanted);
+  }
+
+  lockSkipLocked(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: SkipLockedOptions,
+  ): MaybePromise<SkipLockedResult> {
+    if (table !== undefined) this.#txn.reads.addTable(table.tableId);
+    const ports: SkipLockedPorts = {
+      router: this.#services.router,
+      lock: (descriptor, wanted) => {
+        const fences = this.#txn.fences.fencesToCheck(table);
+        const skipping = { strength: options.strength, wait: 'skip', timeoutMs: 0 } as const;
+        return this.#requestLocks(descriptor, { ...wanted, fences, options: skipping });
+      },
+      keepGrant: (grant, range) => this.#keepGrant(grant, range),
+      moveSnapshot: (descriptor, reply) => this.#onLocked(descriptor, reply),
+      giveBack: (unwanted) =>
+        this.#txn.grants.giveBack(unwanted, this.#services.router, this.#txn.txnId),
+      ownValue: (key) => (this.#txn.writes.isEmpty ? undefined : this.#txn.writes.get(key)),
+      onRow: (key, value) => {
+        this.#txn.reads.addPoint(key);
+        this.#txn.keepRow(key, value, table, options.strength);
+      },
+      pause: () => this.#pause(),
+    };
+    return thenMaybe(this.#txn.snapshot.read(), () => lockFreeRows(ports, keys, options));
+  }
+
+  #keepGrant(grant: LockGrant, range: RangeDescriptor): void {
+    this.#txn.checkActive();
+    this.#txn.grants.keep(grant, range);
+  }
+
+  /**
+   * Records the grant. If a locked row is newer than the snapshot, advances the snapshot after validating the earlier
+   * reads (TXN-13).
+   */
+  #onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
+    this.#keepGrant(reply.grant, descriptor);
+    const from = this.#txn.snapshot.ts ?? (0 as Timestamp);
+    if (reply.newestTs <= from) return undefined;
+    this.#txn.snapshot.requireMovable();
+    reached('lock: the snapshot was advanced to a newer row version');
+    if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#txn.movedError(reply.changedKey);
+    const others =
+      !this.#hasSentReads || this.#txn.reads.spans().some((span) => !spanCovers(descriptor, span));
+    if (!others || isBroken('TXN-13')) {
+      this.#txn.snapshot.move(reply.hlc);
+      return undefined;
+    }
+    return this.#txn.revalidate(this.#txn.reads.spans(), from, reply.hlc).then((change) => {
+      if (change !== undefined) throw this.#txn.movedError(change.key);
+      this.#txn.snapshot.move(reply.hlc);
+    });
+  }
+
+  async lockTable(tableId: number, options: LockOptions): Promise<void> {
+    await this.#txn.snapshot.read();
+    const ports: FenceLockPorts = {
+      router: this.#services.router,
+      pause: () => this.#pause(),
+      lock: (range, wanted) => this.#requestLocks(range, wanted),
+      onLocked: (range, reply) =>
+        this.#txn.snapshot.isPinned && options.strength === 'key share'
+          ? this.#keepGrant(reply.grant, range)
+          : this.#onLocked(range, reply),
+    };
+    await lockFences(ports, tableId, options);
+    this.#txn.reads.addTable(tableId);
+  }
+
+  #pause(): Promise<void> {
+    return this.#services.env.scheduler.sleep(MOVED_PAUSE_MS);
+  }
+}
