@@ -9,7 +9,7 @@
  * survive splits and merges, so each lock is linked to the grant that first gave it. At COMMIT, the range that now has
  * the key must still recognize that grant. A grant is not verified in a range where it covers no locks.
  *
- * Beyond `bulkSizes.rowLocks` keys, rows get span locks (leader/span-locks.ts), and only the lowest and highest key are
+ * Beyond `bulkSizes.rowLocks` keys, rows get span locks (leader/locks/span-locks.ts), and only the lowest and highest key are
  * recorded. Span locks are released together: when the transaction ends, or when it rolls back to a savepoint before
  * the first of them.
  *
