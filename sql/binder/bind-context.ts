@@ -2,42 +2,45 @@
  * The state shared while one statement is bound: its text for error positions, the catalog, the parameters and the
  * column ids.
  */
+import type { Change } from '../algebra/change.ts';
+import type { Rel, RelColumn } from '../algebra/rel.ts';
+import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type {
   RelationDescriptor,
   TableDescriptor,
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { hasOption } from '../catalog/tables/view-options.ts';
-import type { CatalogNames } from '../catalog/catalog-names.ts';
-import { isSignature } from '../catalog/routines/called-routines.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
+import { isSignature } from '../catalog/routines/called-routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { StoredNames, withoutTemporary } from '../catalog/stored-names.ts';
 import { functionOf } from '../catalog/system/function-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { materializedOf } from '../catalog/tables/table-kinds.ts';
+import { hasOption } from '../catalog/tables/view-options.ts';
 import { SqlError, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import type { Change } from '../algebra/change.ts';
+import type { Volatility } from '../functions/function-types.ts';
+import { takesSqlQuery } from '../functions/search/query-functions.ts';
+import { runsQueries } from '../functions/tablefunc/table-functions.ts';
+import type { CheckerOf } from '../functions/value-checks.ts';
 import type { RowStatement } from '../parser/ast/ast-change.ts';
 import type { QualifiedName, Query, WithClause } from '../parser/ast/ast.ts';
-import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { Rel, RelColumn } from '../algebra/rel.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { ParameterTypes } from './parameters.ts';
+import { withoutDomain } from '../types/sql-type.ts';
+import { userTypeName } from '../types/user-types.ts';
 import type { RelationAccess, PrivilegesPort } from './access/access-log.ts';
 import { addScalarReads, implicit } from './access/column-reads.ts';
-import type { QueryNotes } from './queries/query-notes.ts';
-import type { Scope, ScopeColumn } from './scope.ts';
-import type { CheckerOf } from '../functions/value-checks.ts';
-import { materializedOf } from '../catalog/tables/table-kinds.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
-import type { Volatility } from '../functions/function-types.ts';
-import type { Variables } from './variables.ts';
-import { runsQueries } from '../functions/tablefunc/table-functions.ts';
-import { takesSqlQuery } from '../functions/search/query-functions.ts';
 import { RepeatedOperands } from './expressions/repeated-operands.ts';
+import type { ParameterTypes } from './parameters.ts';
+import type { FieldUse, QueryNotes } from './queries/query-notes.ts';
+import type { Scope, ScopeColumn } from './scope.ts';
+import type { Variables } from './variables.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -155,10 +158,12 @@ export class BindContext {
   /** The enclosing routines that are being inlined, outermost first. */
   readonly #inlined: readonly RoutineDescriptor[];
   /**
-   * Literals that were parsed as enum, domain or composite types. Used to rewrite stored text when such a type or a
-   * label is renamed.
+   * Literals and row constructors of enum, domain or composite types. Used to rewrite stored text when such a type
+   * changes.
    */
   readonly labels: { readonly position: number; readonly type: SqlType }[] = [];
+  /** The fields of user-defined row types that were read. Stored text depends on them. */
+  fields: FieldUse[] | undefined;
   readonly #catalog: CatalogNames;
   readonly #bindQuery: BindOptions['bindQuery'];
   readonly #statement: Statement;
@@ -449,6 +454,15 @@ export class BindContext {
       if (!caller.privileges('f', routine).includes('X'))
         throw permissionDenied('function', routine.name);
     }
+  }
+
+  usesField(type: SqlType, name: string, how: Pick<FieldUse, 'position' | 'column'> = {}): void {
+    const row = userTypeName(withoutDomain(type));
+    const id = type.fields?.find((field) => field.name === name)?.id;
+    if (row === undefined || row.oid < FIRST_OBJECT_ID || id === undefined) return;
+    const use = { row, id, name, ...how };
+    (this.fields ??= []).push(use);
+    this.notes?.field(use);
   }
 
   uses(column: RelColumn): void {

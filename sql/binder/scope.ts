@@ -3,7 +3,6 @@
  * and CTEs. It also records which calls are allowed there, such as aggregates. A subquery's scope has the outer scope
  * as `parent`, which is how correlated references are resolved. Scopes are immutable, except for `Cte.readers`.
  */
-import type { Window, ColumnRef, CommonTableExpr } from '../parser/ast/ast.ts';
 import type {
   WindowCallRel,
   SetCallRel,
@@ -12,14 +11,16 @@ import type {
   SharedQuery,
   WorkingRel,
 } from '../algebra/rel.ts';
+import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
+import type { RelationDescriptor } from '../catalog/descriptors.ts';
 import { ambiguousColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
+import type { Window, ColumnRef, CommonTableExpr } from '../parser/ast/ast.ts';
 import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
-import { missingColumn, missingTable } from './missing-name.ts';
 import type { KnownTables } from './missing-name.ts';
-import type { RelationDescriptor } from '../catalog/descriptors.ts';
+import { missingColumn, missingTable } from './missing-name.ts';
+import { QueryNotes } from './queries/query-notes.ts';
 import { variableColumn } from './variables.ts';
 
 export interface ScopeColumn {
@@ -208,7 +209,7 @@ export class Scope {
     const { variables } = ctx;
     const variable = variables && variableColumn(ctx, variables, ref, () => this.#column(ctx, ref));
     if (variable === undefined) return this.#column(ctx, ref);
-    ctx.notes?.parameter(ref);
+    if (ctx.notes !== undefined) noteParameter(ctx, ctx.notes, ref);
     return variable;
   }
 
@@ -350,5 +351,16 @@ export class Scope {
     if (hidden.length > 1) throw ambiguousColumn(name).at(ctx.text, position);
     if (hidden[0] !== undefined || this.parent === undefined) return hidden[0];
     return this.parent.#unqualified(ctx, name, position);
+  }
+}
+
+/** Records a reference to a routine's parameter, and the fields of it that the reference selects. */
+function noteParameter(ctx: BindContext, notes: QueryNotes, ref: ColumnRef): void {
+  notes.parameter(ref);
+  const { parts, position } = ref;
+  for (const [i, name] of parts.entries()) {
+    const row = i === 0 ? undefined : ctx.variables?.named(parts.slice(0, i));
+    if (row !== undefined)
+      ctx.usesField(row.type, name, i === parts.length - 1 ? { position } : {});
   }
 }

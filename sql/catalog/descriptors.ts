@@ -401,8 +401,13 @@ export interface ViewUse {
   readonly relationId: number;
   readonly schema: string;
   readonly name: string;
-  /** All columns that the relation had at that time. Columns added later are invisible to the stored SQL. */
+  /**
+   * All columns that a relation had at that time. Columns added later are invisible to the stored SQL. For a row type,
+   * it is one field that the SQL reads.
+   */
   readonly columns: readonly ViewUseColumn[];
+  /** OID of the relation's primary key constraint, if a GROUP BY relies on it. */
+  readonly keyOid?: number | undefined;
 }
 
 export interface ViewUseColumn {

@@ -112,13 +112,17 @@ export function* edgesAround(editor: SchemaEditor, id: number): Steps<readonly D
   return [...own, ...[...(yield* foreignEdges(editor, id)).values()].flat()];
 }
 
-/** Returns the other descriptors that have a matching edge with the descriptor `id`, oldest first. */
+/** Returns the descriptors that have a matching edge with the descriptor `id`, oldest first. That may include its own. */
 export function* descriptorsReferring(
   editor: SchemaEditor,
   id: number,
   isWanted: (edge: Dependency) => boolean,
 ): Steps<Descriptor[]> {
-  const found: Descriptor[] = [];
+  const own = yield* editor.catalog.descriptorInTxn(id);
+  const isToItself = (edge: Dependency): boolean =>
+    edge.to.id === id && edge.from.id === id && isWanted(edge);
+  const found =
+    own !== undefined && referencesOf(editor.ports.kinds, own).some(isToItself) ? [own] : [];
   for (const [other, edges] of yield* foreignEdges(editor, id)) {
     const descriptor = edges.some(isWanted)
       ? yield* editor.ports.catalog.descriptorInTxn(other)
@@ -136,7 +140,7 @@ export function descriptorsEmbedding(
   return descriptorsReferring(editor, id, ({ type }) => type === 'embedded');
 }
 
-/** Returns the objects that would need CASCADE because they depend directly on the object. */
+/** Returns the objects that would need CASCADE because they depend directly on the object, oldest first. */
 export function* directDependents(editor: SchemaEditor, address: Address): Steps<CatalogObject[]> {
   const object = yield* editor.object(address);
   const implied =
@@ -147,7 +151,7 @@ export function* directDependents(editor: SchemaEditor, address: Address): Steps
       type === 'normal' && isSameAddress(to, address) ? yield* editor.object(from) : undefined;
     if (dependent !== undefined) found.push(dependent);
   }
-  return found;
+  return found.sort(({ address: a }, { address: b }) => (a.part || a.id) - (b.part || b.id));
 }
 
 /**

@@ -28,17 +28,17 @@ interface Target extends CatalogObject {
 
 export interface DropOptions {
   readonly cascade: boolean;
-  /** Objects that are dropped too, but that messages do not name. */
-  readonly silently?: readonly Address[];
+  /** Objects that count as named, but that the caller removes itself later in the statement. */
+  readonly later?: readonly Address[];
 }
 
 /** Drops the objects as one set, so they may depend on each other. The caller must have checked the privileges. */
 export function* dropAll(
   editor: SchemaEditor,
   named: readonly Address[],
-  { cascade, silently = [] }: DropOptions,
+  { cascade, later = [] }: DropOptions,
 ): Steps<void> {
-  const search = new DependentSearch(editor, [...named, ...silently]);
+  const search = new DependentSearch(editor, [...named, ...later]);
   const targets = yield* search.run();
   for (const target of targets) {
     const { original, reasons } = target;
@@ -48,14 +48,16 @@ export function* dropAll(
   }
   const dependents = targets.filter(needsCascade).reverse();
   if (dependents.length > 0 && !cascade) {
-    const only = named.length === 1 ? yield* editor.object(must(named[0])) : undefined;
+    const only =
+      named.length + later.length === 1 ? yield* editor.object(must(named[0])) : undefined;
     throw stillHasDependents(editor, only, dependents);
   }
   noteCascade(editor, dependents);
   const isDropped = (address: Address): boolean => search.includes(address);
   const wholes = new Set(targets.filter(({ isWhole }) => isWhole).map(({ address }) => address.id));
   for (const { address, isWhole } of targets.toSorted((a, b) => passOf(a) - passOf(b))) {
-    if (!isWhole && wholes.has(address.id)) continue;
+    if ((!isWhole && wholes.has(address.id)) || later.some((each) => isSameAddress(each, address)))
+      continue;
     // An earlier drop may have changed the descriptor.
     const object = yield* editor.object(address);
     if (object !== undefined) yield* object.kind.drop(editor, object.value, isDropped);

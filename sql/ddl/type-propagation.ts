@@ -6,22 +6,24 @@
  * stop any transaction that still uses the old definition. No row is rewritten, because stored values refer to enum
  * labels by rank and to fields by id.
  */
+import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import { queryOf } from '../binder/queries/views.ts';
-import type { Dependency } from '../catalog/dependencies.ts';
-import type { Descriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
-import { typeOf } from '../catalog/descriptors.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type { Address } from '../catalog/dependencies.ts';
+import type { Descriptor, Ownable, TableDescriptor } from '../catalog/descriptors.ts';
+import { isOwnable, typeOf } from '../catalog/descriptors.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
-import { conditionsIn } from '../catalog/tables/row-security.ts';
-import { typeOfDescriptor } from '../catalog/types/row-types.ts';
-import { StoredNames } from '../catalog/stored-names.ts';
 import { TableBuilder } from '../catalog/tables/table-builder.ts';
-import { definitionOf } from '../catalog/tables/table-kinds.ts';
-import { descriptorsEmbedding, descriptorsReferring } from './dependency-graph.ts';
+import { kindOf } from '../catalog/tables/table-kinds.ts';
+import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { parseExpression } from '../parser/parse.ts';
 import { typesAfter } from '../plan/domain-expressions.ts';
+import { withLabelsRenamed } from '../plan/renamed-types.ts';
+import type { RecordField, SqlType } from '../types/sql-type.ts';
+import { recordOf, typeOid } from '../types/sql-type.ts';
+import { displayName } from '../types/type-registry.ts';
 import {
   keepsLabels,
   hasCollatedFields,
@@ -30,12 +32,11 @@ import {
   mapFields,
   partsOf,
 } from '../types/user-types.ts';
-import type { RecordField, SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/type-registry.ts';
-import { recordOf, typeOid } from '../types/sql-type.ts';
-import { withoutInheritance } from './indirect-readers.ts';
-import { withNamesInTxn } from './names-in-txn.ts';
+import { descriptorsEmbedding, descriptorsReferring } from './dependency-graph.ts';
+import { bindInTxn } from './names-in-txn.ts';
 import type { SchemaEditor } from './schema-editor.ts';
+import type { StoredText } from './stored-sql.ts';
+import { mapStoredSql, replaceStoredSql, tryBind, withoutInheritance } from './stored-sql.ts';
 
 /**
  * Limits on the nesting depth of a type and on the total number of types within it. A type is stored in full in every
@@ -66,13 +67,16 @@ export function* propagateTypeChange(
   if (propagating.has(editor) || JSON.stringify(old) === JSON.stringify(now)) return;
   const holders = yield* descriptorsEmbedding(editor, after);
   refuseForStoredValues(holders, old, after);
+  const readers = keepsLabels(old, now) ? [] : yield* readersOf(editor, [after, ...holders]);
   propagating.add(editor);
   try {
-    for (const holder of holders) yield* replaceEmbeddedType(editor, holder, old, now);
+    for (const id of readers) yield* rewriteStoredSql(editor, id, must(before), now);
+    for (const { id } of holders)
+      yield* replaceEmbeddedType(editor, must(yield* editor.catalog.descriptorInTxn(id)), old, now);
   } finally {
     propagating.delete(editor);
   }
-  if (!keepsLabels(old, now)) yield* bindReadersAgain(editor, after, holders);
+  for (const id of readers) yield* checkStoredSql(editor, id, now);
 }
 
 function checkTypeComplexity(type: SqlType): void {
@@ -172,8 +176,8 @@ function* replaceEmbeddedType(
 }
 
 /**
- * Checks that stored expressions still bind after a type change. They are stored as SQL text, so they refer to fields
- * and enum labels by name.
+ * Checks that stored expressions still bind after a type change. They are stored as SQL text, which cannot follow every
+ * change.
  */
 function checkStillBinds(
   editor: SchemaEditor,
@@ -185,7 +189,7 @@ function checkStillBinds(
     bind();
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    const what = `an expression of ${user.kind} ${editor.displayName(user)}`;
+    const what = `an expression of ${kindOf(user)} ${editor.displayName(user)}`;
     throw notSupported(
       `cannot alter type ${displayName(type)} in this way because ${what} uses it`,
       'Drop the object that contains the expression, and create it again afterwards.',
@@ -193,60 +197,71 @@ function checkStillBinds(
   }
 }
 
-/** Checks that the views and policies that name the type, or read a relation that embeds it, still bind. */
-function* bindReadersAgain(
-  editor: SchemaEditor,
-  held: Descriptor,
-  holders: readonly Descriptor[],
-): Steps<void> {
-  const { catalog } = editor.ports;
-  const type = typeOfDescriptor(held);
+const READERS: ReadonlySet<Address['kind']> = new Set(['rule', 'policy', 'trigger', 'routine']);
+
+/** Returns the ids of the descriptors whose stored SQL may contain values of the objects' types. */
+function* readersOf(editor: SchemaEditor, objects: readonly Descriptor[]): Steps<number[]> {
   const ids = new Set<number>();
-  for (const { id } of [held, ...holders]) {
-    for (const reader of yield* descriptorsReferring(editor, id, isOfQuery)) ids.add(reader.id);
+  for (const { id } of objects) {
+    for (const reader of yield* descriptorsReferring(editor, id, ({ from }) =>
+      READERS.has(from.kind),
+    ))
+      ids.add(reader.id);
   }
-  for (const id of holders.filter(({ kind }) => kind === 'table').map((each) => each.id))
-    ids.add(id);
-  for (const id of ids) {
-    const reader = yield* catalog.descriptorInTxn(id);
-    if (type === undefined || (reader?.kind !== 'view' && reader?.kind !== 'table')) continue;
-    const texts = definitionOf(reader) ?? reader;
-    if (holders.length === 0 && !namesTypes(texts)) continue;
-    yield* bindAgain(editor, texts, type);
-  }
+  return [...ids];
 }
 
-function namesTypes(reader: TableDescriptor | ViewDescriptor): boolean {
-  const uses =
-    reader.kind === 'view'
-      ? (reader.uses ?? [])
-      : (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn).flatMap((each) => each.uses);
-  return uses.some(({ name }) => parseKeyName(name).namespace === 'type');
-}
-
-function* bindAgain(
+/** Replaces each stored text of a descriptor that involves a user-defined type with the result of `change`. */
+function* mapTypedSql(
   editor: SchemaEditor,
-  reader: TableDescriptor | ViewDescriptor,
-  type: SqlType,
+  id: number,
+  change: (text: StoredText, names: CatalogNames, reader: Ownable) => string,
+  replace: (found: Descriptor) => Descriptor,
 ): Steps<void> {
-  const { expressions } = editor.ports;
-  yield* withNamesInTxn(
+  const reader = yield* editor.catalog.descriptorInTxn(id);
+  if (reader === undefined || !isOwnable(reader)) return;
+  const hasTypes = ({ uses }: StoredText): boolean =>
+    uses.some(({ name }) => parseKeyName(name).namespace === 'type');
+  const { bound } = yield* bindInTxn(
     editor,
-    (names) => {
-      checkStillBinds(editor, reader, type, () => {
-        if (reader.kind === 'view') {
-          expressions.view(queryOf(reader), new StoredNames(names, reader.uses ?? []));
-          return;
-        }
-        for (const { sql, uses } of (reader.rowSecurity?.policies ?? []).flatMap(conditionsIn)) {
-          expressions.policyCondition(parseExpression(sql), reader, new StoredNames(names, uses));
-        }
-      });
-    },
-    withoutInheritance,
+    (names) =>
+      mapStoredSql(reader, (text) => (hasTypes(text) ? { sql: change(text, names, reader) } : {})),
+    (found) => withoutInheritance(replace(found)),
   );
+  yield* replaceStoredSql(editor, reader, bound);
 }
 
-function isOfQuery({ from }: Dependency): boolean {
-  return from.kind === 'rule' || from.kind === 'policy';
+/** Rewrites the enum labels, row literals and field names in the stored SQL of a descriptor for a changed type. */
+function* rewriteStoredSql(
+  editor: SchemaEditor,
+  id: number,
+  before: Descriptor,
+  now: SqlType,
+): Steps<void> {
+  const old = must(typeOfDescriptor(before));
+  const rewrite = (text: StoredText, names: CatalogNames, reader: Ownable): string => {
+    const notes = new QueryNotes();
+    const ctx = tryBind(text, names, notes);
+    if (ctx === undefined) return text.sql;
+    for (const { row, id: fieldId, name, position } of notes.fields) {
+      const field =
+        row.oid === before.id ? now.fields?.find((each) => each.id === fieldId) : undefined;
+      if (position !== undefined || field === undefined || field.name === name) continue;
+      const kind = kindOf(reader);
+      throw notSupported(
+        `cannot rename column "${name}" because ${kind} ${editor.displayName(reader)} uses it as a field of a row`,
+        `Drop the ${kind}, and create it again afterwards.`,
+      );
+    }
+    return text.rewritten((tree) => withLabelsRenamed(tree, ctx, old, now));
+  };
+  yield* mapTypedSql(editor, id, rewrite, (found) => (found.id === before.id ? before : found));
+}
+
+function* checkStoredSql(editor: SchemaEditor, id: number, type: SqlType): Steps<void> {
+  const check = (text: StoredText, names: CatalogNames, reader: Ownable): string => {
+    checkStillBinds(editor, reader, type, () => text.bind(names, new QueryNotes()));
+    return text.sql;
+  };
+  yield* mapTypedSql(editor, id, check, (found) => found);
 }

@@ -9,9 +9,10 @@ import { classOf } from '../catalog/system/oids.ts';
 import { kindOf } from '../catalog/tables/table-kinds.ts';
 import { changeObject } from '../ddl/alter-object.ts';
 import type { DescriptorKind, ObjectKind, Place } from '../ddl/object-kind.ts';
+import type { SchemaEditor } from '../ddl/schema-editor.ts';
+import { recordMissingUses } from '../ddl/stored-sql.ts';
 import { internalError, SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SchemaEditor } from '../ddl/schema-editor.ts';
 
 export function nothing(): Steps<void> {
   return wait(undefined);
@@ -43,7 +44,7 @@ export function descriptorOperations<K extends Ownable['kind']>(
     drop: (editor, object) => editor.remove(object),
     setComment: (editor, object, comment) => changeObject(editor, object, { comment }),
     replace: (editor, _before, after) => editor.write(after),
-    upgrade: nothing,
+    upgrade: recordMissingUses,
   };
 }
 

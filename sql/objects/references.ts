@@ -1,6 +1,7 @@
 /** Builds the dependency edges that many kinds of objects have: on types, and on the objects that stored SQL names. */
-import { isSignature } from '../catalog/routines/called-routines.ts';
-import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { BindContext } from '../binder/bind-context.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { Scope } from '../binder/scope.ts';
 import type { Address, Dependency } from '../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../catalog/dependencies.ts';
 import type {
@@ -11,12 +12,19 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { relationTextsIn } from '../catalog/named-relations.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
+import { isSignature } from '../catalog/routines/called-routines.ts';
+import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
+import { bindValue, contextOf } from '../compile/row-expressions.ts';
+import { withoutInheritance } from '../ddl/stored-sql.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import type { Expr } from '../parser/ast/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
 import { enumOidOf } from '../types/enumeration.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { DomainDefinition, SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
 import { partsOf, userTypeName } from '../types/user-types.ts';
 
@@ -41,11 +49,55 @@ export function onDeclaredType(from: Address, type: SqlType): Dependency[] {
 
 /** Returns the edges of SQL whose names were resolved when it was stored. Needed columns stand for their relation. */
 export function onUses(from: Address, uses: readonly ViewUse[] = []): Dependency[] {
-  return uses.flatMap(({ relationId, name, columns }) => {
-    const needed = columns.filter(({ isNeeded }) => isNeeded);
-    if (needed.length === 0)
-      return dependency(from, addressAt(parseKeyName(name).namespace, relationId));
-    return needed.map(({ id }) => dependency(from, addressAt('column', relationId, id)));
+  return uses.flatMap(({ relationId, name, columns, keyOid }) => {
+    const needed = columns
+      .filter(({ isNeeded }) => isNeeded)
+      .map(({ id }) => addressAt('column', relationId, id));
+    if (needed.length === 0) needed.push(addressAt(parseKeyName(name).namespace, relationId));
+    if (keyOid !== undefined) needed.push(addressAt('constraint', relationId, keyOid));
+    return needed.map((to) => dependency(from, to));
+  });
+}
+
+/**
+ * Returns the edges of an expression to the fields of row types that it selects. The descriptor embeds these types, so
+ * `bind` needs no catalog.
+ */
+export function onFields(
+  from: Address,
+  sql: string | undefined,
+  bind: (expr: Expr, sql: string) => BindContext,
+): Dependency[] {
+  if (sql?.includes(').') !== true) return [];
+  try {
+    const { fields = [] } = bind(parseExpression(sql), sql);
+    return fields.map(({ row, id }) => dependency(from, addressAt('column', row.oid, id)));
+  } catch (error) {
+    if (error instanceof SqlError) return [];
+    throw error;
+  }
+}
+
+export function onFieldsOverRow(
+  from: Address,
+  sql: string | undefined,
+  table: TableDescriptor,
+): Dependency[] {
+  return onFields(
+    from,
+    sql,
+    (expr, text) => bindValue(withoutInheritance(table), expr, text, 'check constraints').ctx,
+  );
+}
+
+export function onFieldsOfDefault(
+  from: Address,
+  { defaultSql, defaultTypes }: Pick<DomainDefinition, 'defaultSql' | 'defaultTypes'>,
+): Dependency[] {
+  return onFields(from, defaultSql, (expr, text) => {
+    const ctx = contextOf(text, defaultTypes);
+    new ExpressionBinder(ctx, new Scope()).bind(expr);
+    return ctx;
   });
 }
 

@@ -26,10 +26,8 @@ import type {
   CheckDescriptor,
   ColumnDescriptor,
   IndexExpression,
-  PolicyCondition,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
-import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { SchemaExpressions } from './schema-expressions.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -200,7 +198,11 @@ export class ConstantPlanner {
         bindTriggerCondition(contextIn(text, catalog, notes), table, trigger, expr);
         return { sql: printExpression(notes.qualify(expr)), uses: notes.uses() };
       },
-      policyCondition: (expr, table, catalog) => policyCondition(expr, table, text, catalog),
+      policyCondition: (expr, table, catalog) => {
+        const notes = new QueryNotes();
+        bindPolicyCondition(contextIn(text, catalog, notes), table, expr);
+        return { sql: printExpression(notes.qualify(expr)), uses: notes.uses() };
+      },
       conversion: (table, column, type, using) =>
         conversion(table, { column, type, using }, text, evalContext),
     };
@@ -237,16 +239,9 @@ function checkImmutable(scalar: Scalar, table: TableDescriptor): boolean {
   return true;
 }
 
-function policyCondition(
-  expr: Expr,
-  table: TableDescriptor,
-  text: string,
-  catalog: CatalogNames,
-): PolicyCondition {
-  const notes = new QueryNotes();
-  const ctx = contextIn(text, catalog, notes);
+export function bindPolicyCondition(ctx: BindContext, table: TableDescriptor, expr: Expr): void {
   const { tables, columns } = bindTarget(ctx, table);
-  notes.reads(
+  ctx.notes?.reads(
     table,
     columns.map(({ column }) => column),
   );
@@ -257,7 +252,6 @@ function policyCondition(
     // PostgreSQL reports these errors without a position.
     throw error instanceof SqlError ? error.withoutPosition() : error;
   }
-  return { sql: printExpression(notes.qualify(expr)), uses: notes.uses() };
 }
 
 const DEFAULTS_MAX = 1000;
@@ -284,26 +278,26 @@ function withType(
     const changed = { ...column, type, missing, defaultTypes: named?.map(typeAfter) };
     if (generatedSql !== undefined) {
       const { ctx } = bindGenerated(table, column, parseExpression(generatedSql), generatedSql);
-      return { ...changed, generatedSql: withTypeRenamed(generatedSql, ctx.labels, before, after) };
+      return { ...changed, generatedSql: withTypeRenamed(generatedSql, ctx, before, after) };
     }
     if (sql === undefined || (type === column.type && named === undefined)) return changed;
     const ctx = contextOf(sql, [column.type, ...(named ?? [])]);
     bindDefaultIn(ctx, parseExpression(sql), column);
-    return { ...changed, defaultSql: withTypeRenamed(sql, ctx.labels, before, after) };
+    return { ...changed, defaultSql: withTypeRenamed(sql, ctx, before, after) };
   });
   const checks = table.checks.map((check) => {
     const { ctx } = bindRow(table, parseExpression(check.sql), check.sql, 'check constraints');
-    const sql = withTypeRenamed(check.sql, ctx.labels, before, after);
+    const sql = withTypeRenamed(check.sql, ctx, before, after);
     return { ...check, sql, types: check.types?.map(typeAfter) };
   });
   const expressionAfter = ({ sql, type, types }: IndexExpression): IndexExpression => {
     const { ctx } = bindValue(table, parseExpression(sql), sql, 'index expressions');
-    const now = withTypeRenamed(sql, ctx.labels, before, after);
+    const now = withTypeRenamed(sql, ctx, before, after);
     return { sql: now, type: typeAfter(type), types: types?.map(typeAfter) };
   };
   const conditionAfter = (sql: string): string => {
     const { ctx } = bindRow(table, parseExpression(sql), sql, 'index predicates');
-    return withTypeRenamed(sql, ctx.labels, before, after);
+    return withTypeRenamed(sql, ctx, before, after);
   };
   const indexes = table.indexes.map((index) => ({
     ...index,

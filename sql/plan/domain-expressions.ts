@@ -39,12 +39,12 @@ function rewriteDomain(domain: Domain, before: SqlType, after: SqlType): Domain 
   const checks = domain.checks.map((check): DomainCheck => {
     const { sql, types } = check;
     const { ctx } = bindDomainCondition(base, parseExpression(sql), sql, types);
-    return { ...check, sql: withTypeRenamed(sql, ctx.labels, before, after) };
+    return { ...check, sql: withTypeRenamed(sql, ctx, before, after) };
   });
   if (defaultSql === undefined) return { ...domain, checks };
   const ctx = contextOf(defaultSql, [base, ...defaultTypes]);
   const binder = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions'));
   tryCoerce(ctx, binder.placed(parseExpression(defaultSql)), base, 'assignment');
-  const sql = withTypeRenamed(defaultSql, ctx.labels, before, after);
+  const sql = withTypeRenamed(defaultSql, ctx, before, after);
   return { ...domain, checks, defaultSql: sql };
 }

@@ -2,12 +2,16 @@
  * Rewrites expressions stored in the catalog after a type is renamed or its enum labels or fields change, so that they
  * keep their meaning.
  */
+import { must } from '../../src/base/assert.ts';
 import type { BindContext } from '../binder/bind-context.ts';
-import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
+import { outputName } from '../binder/queries/output-name.ts';
+import { isTypeName, isRangeConstructorCall } from '../binder/type-schemas.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import type { Expr, SelectItem } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { must } from '../../src/base/assert.ts';
+import { decodeText, encodeText } from '../types/text-format.ts';
 import {
   keepsLabels,
   embedsType,
@@ -16,41 +20,82 @@ import {
   migrateValue,
   typeReplacer,
 } from '../types/user-types.ts';
-import { decodeText, encodeText } from '../types/text-format.ts';
-import { FOLD_CONTEXT } from '../compile/fold-context.ts';
-import { isTypeName, isRangeConstructorCall } from '../binder/type-schemas.ts';
 
-/**
- * Returns `sql` rewritten for the change of a type from `before` to `after`. `labels` gives the positions and types of
- * the string literals that the binder found in `sql`.
- */
+/** Returns `sql` rewritten for the change of a type from `before` to `after`. `ctx` is the context that bound it. */
 export function withTypeRenamed(
   sql: string,
-  labels: BindContext['labels'],
+  ctx: BindContext,
   before: SqlType,
   after: SqlType,
 ): string {
-  const types = new Map(labels.map(({ position, type }) => [position, type]));
   const [old, now] = [must(userTypeName(before)), must(userTypeName(after))];
-  const keepsTexts = before.fields ? isSameLayout(before, after) : keepsLabels(before, after);
   const change = (node: unknown): unknown => {
-    if (Array.isArray(node)) return node.map(change);
     if (typeof node !== 'object' || node === null) return node;
     if (isRangeConstructorCall(node, before))
       return { ...node, schema: now.schema, args: change(node.args) };
-    if (isTypeName(node)) {
-      const isMeant = node.name === old.name && node.schema === old.schema;
-      return isMeant ? { ...node, schema: now.schema, name: now.name } : node;
+    if (!isTypeName(node)) return mapChildren(node, change);
+    const isMeant = node.name === old.name && node.schema === old.schema;
+    return isMeant ? { ...node, schema: now.schema, name: now.name } : node;
+  };
+  return printExpression(
+    change(withLabelsRenamed(parseExpression(sql), ctx, before, after)) as Expr,
+  );
+}
+
+/** Rewrites the literals and field selections in a syntax tree for new enum labels or fields of a type. */
+export function withLabelsRenamed<T>(
+  tree: T,
+  ctx: BindContext,
+  before: SqlType,
+  after: SqlType,
+): T {
+  const types = new Map(ctx.labels.map(({ position, type }) => [position, type]));
+  const { oid } = must(userTypeName(before));
+  const keepsTexts = before.fields ? isSameLayout(before, after) : keepsLabels(before, after);
+  const fieldName = (position: number, name: string | undefined): string | undefined => {
+    const use = ctx.fields?.find(
+      (each) => each.row.oid === oid && each.position === position && each.name === name,
+    );
+    return (use && after.fields?.find(({ id }) => id === use.id)?.name) ?? name;
+  };
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const written = node as Expr | SelectItem;
+    const changed = mapChildren(node, change) as Expr | SelectItem;
+    if (written.kind === 'field')
+      return { ...changed, name: fieldName(written.position, written.name) };
+    if (written.kind === 'column ref') {
+      const { parts, position } = written;
+      return { ...written, parts: [...parts.slice(0, -1), fieldName(position, parts.at(-1))] };
     }
-    const { kind, value = '', position = -1 } = node as Partial<StringLiteral>;
-    const type = kind === 'string' ? types.get(position) : undefined;
-    if (type === undefined) {
-      return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, change(part)]));
+    if (written.kind === 'select expr' && changed.kind === 'select expr') {
+      // The output column keeps the name that it has from a field.
+      const name = outputName(written.expr);
+      return name === outputName(changed.expr)
+        ? changed
+        : { ...changed, alias: written.alias ?? name };
     }
-    if (keepsTexts || !embedsType(type, old.oid)) return node;
+    if (changed.kind === 'row' && !keepsTexts && types.get(changed.position)?.oid === oid) {
+      const { fields: values, position } = changed;
+      const had = before.fields ?? [];
+      // A column gets a new id when its type changes, so it is also looked up by name.
+      const fields = after.fields?.map(({ id, name }) => {
+        const was = had.find((each) => each.id === id) ?? had.find((each) => each.name === name);
+        return (was && values[had.indexOf(was)]) ?? { kind: 'null', position };
+      });
+      return values.length === had.length ? { ...changed, fields } : changed;
+    }
+    if (written.kind !== 'string' || keepsTexts) return changed;
+    const type = types.get(written.position);
+    if (type === undefined || !embedsType(type, oid)) return node;
     const to = typeReplacer(after)(type);
-    const datum = migrateValue(decodeText(type, value, FOLD_CONTEXT), type, to);
+    const datum = migrateValue(decodeText(type, written.value, FOLD_CONTEXT), type, to);
     return { ...node, value: encodeText(to, datum, FOLD_CONTEXT) };
   };
-  return printExpression(change(parseExpression(sql)) as Expr);
+  return change(tree) as T;
+}
+
+export function mapChildren(node: object, map: (child: unknown) => unknown): unknown {
+  if (Array.isArray(node)) return node.map(map);
+  return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, map(part)]));
 }

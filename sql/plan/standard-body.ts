@@ -25,14 +25,26 @@ import { printDataStatement } from '../parser/print/print-change.ts';
  */
 export function resolveBody(routine: RoutineDescriptor, catalog: CatalogNames): ResolvedBody {
   const { body, name } = routine;
+  const notes = new QueryNotes(name);
+  bindBody(routine, catalog, notes);
+  const texts = dataStatementsOf(routine).map((statement) =>
+    printDataStatement(notes.qualify(statement)),
+  );
+  return { sql: texts.join('; '), uses: notes.uses(), written: body, label: name };
+}
+
+export function bindBody(
+  routine: RoutineDescriptor,
+  catalog: CatalogNames,
+  notes: QueryNotes,
+): BindContext {
   const types = inputTypes(routine);
   const args = types.map((type, index): Scalar => ({ kind: 'parameter', type, index }));
-  const notes = new QueryNotes(name);
   const statements = dataStatementsOf(routine);
   // All statements share one context so that their column ids are distinct. `QueryNotes` identifies columns by id.
   const top = { clause: statements[0]?.with, bindChange: bindChangeWithDependencies };
   const ctx = new BindContext({
-    text: body,
+    text: routine.body,
     catalog,
     parameters: new ParameterTypes(types),
     variables: argumentsOf(routine, args),
@@ -42,13 +54,12 @@ export function resolveBody(routine: RoutineDescriptor, catalog: CatalogNames): 
     notes,
     top,
   });
-  const texts = statements.map((statement) => {
+  for (const statement of statements) {
     top.clause = statement.with;
     if (statement.kind === 'query') bindTopQuery(ctx, statement);
     else bindChangeWithDependencies(ctx, statement);
-    return printDataStatement(notes.qualify(statement));
-  });
-  return { sql: texts.join('; '), uses: notes.uses(), written: body, label: name };
+  }
+  return ctx;
 }
 
 /**

@@ -16,6 +16,8 @@ export interface Difference {
   readonly script: string;
 }
 
+/** Matches the refusals that the manual lists among the differences from PostgreSQL. */
+const UNSUPPORTED = /^ERROR 0A000 renaming type range_\d+ is not supported/;
 const LINES_SHOWN_MAX = 6;
 /** How many users of an object are tried after each operation on it. Direct users come first. Schemas have no limit. */
 const PROBES_MAX = 5;
@@ -114,7 +116,7 @@ export class GraphComparison {
         this.#redundant.add(`${sql} cascade`);
         await this.#compareSurvivors(object, operation);
       }
-    } else {
+    } else if (!UNSUPPORTED.test(quorate.error ?? '')) {
       const line = `${postgres.error ?? 'succeeds'}, but Quorate: ${quorate.error ?? 'succeeds'}`;
       const details = mismatches([postgres.lines, quorate.lines]);
       this.#report('outcome', [line, ...details], [sql], object);

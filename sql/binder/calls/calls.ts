@@ -143,7 +143,9 @@ function fieldAsCall(
   const isPlain = call.schema === undefined && !call.isVariadic && !call.isDistinct;
   if (!isPlain || row === undefined || other !== undefined) return undefined;
   const field = fieldNamed(row.scalar, call.name);
-  return field && (tryFunctionOf(binder, call.name, row) ?? field);
+  const called = field && tryFunctionOf(binder, call.name, row);
+  if (called === undefined) binder.ctx.usesField(row.scalar.type, call.name);
+  return called ?? field;
 }
 
 /** Binds a call of a built-in function with one argument. Returns undefined if no function of that name accepts it. */

@@ -88,6 +88,8 @@ export function rowFields(binder: ExprBinder, { fields }: RowConstructor): reado
  * Binds a row constructor. `wanted` is the type that the row is cast to, which determines the types of untyped fields.
  */
 export function bindRow(binder: ExprBinder, expr: RowConstructor, wanted?: SqlType): Scalar {
+  if (wanted?.relation !== undefined)
+    binder.ctx.labels.push({ position: expr.position, type: wanted });
   const values = rowFields(binder, expr).map((field, i) => {
     const type = isUnknown(field.scalar.type) ? wanted?.fields?.[i]?.type : undefined;
     if (type === undefined) return resolveUnknownAsText(binder.ctx, field);
@@ -106,6 +108,7 @@ export function bindFields(
   row: Scalar = binder.bind(operand),
 ): readonly { readonly name: string; readonly value: Scalar }[] {
   if (!hasKnownFields(row)) throw notCompositeError(binder.ctx, row, '*', startOf(operand));
+  for (const { name } of fieldsOf(row.type)) binder.ctx.usesField(row.type, name);
   return fieldsOf(row.type).map(({ name }, i) => ({ name, value: fieldAt(row, i) }));
 }
 

@@ -113,7 +113,9 @@ function withFields(ctx: BindContext, rel: FunctionRel): Rel {
     const value = columnScalar(column);
     if (column.type.name !== 'record') return [{ column, expr: value }];
     return fieldsOf(column.type).map(({ name, type }, i) => {
-      return { column: ctx.newColumn(name, type), expr: fieldAt(value, i) };
+      const field = ctx.newColumn(name, type);
+      ctx.usesField(column.type, name, { column: field.id });
+      return { column: field, expr: fieldAt(value, i) };
     });
   });
   return { kind: 'project', input: rel, items };

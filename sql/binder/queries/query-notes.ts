@@ -36,7 +36,19 @@ import type { ConfigurationDescriptor } from '../../catalog/types/search-objects
 import type { Scope, ScopeColumn } from '../scope.ts';
 import { keyName } from '../../catalog/namespaces.ts';
 
+/** A field of a user-defined row type that an expression reads. */
+export interface FieldUse {
+  readonly row: UserTypeName;
+  readonly id: number;
+  readonly name: string;
+  /** The position of the field selection `(value).name`. Absent if the text reads the field in another way. */
+  readonly position?: number | undefined;
+  /** For a function in FROM, the column that stands for the field. The field is read only if the column is. */
+  readonly column?: ColumnId | undefined;
+}
+
 export class QueryNotes {
+  readonly #fields: FieldUse[] = [];
   readonly #relations: {
     readonly relation: RelationDescriptor;
     readonly columns: readonly RelColumn[];
@@ -144,6 +156,14 @@ export class QueryNotes {
     this.#changes.set(literal, { value });
   }
 
+  field(use: FieldUse): void {
+    this.#fields.push(use);
+  }
+
+  get fields(): readonly FieldUse[] {
+    return this.#fields.filter(({ column }) => column === undefined || this.#needed.has(column));
+  }
+
   needs(column: RelColumn): void {
     this.#needed.add(column.id);
   }
@@ -229,7 +249,17 @@ export class QueryNotes {
     const types = [...this.#types].map(([relationId, { schema, name }]): ViewUse => {
       return { relationId, schema, name: keyName('type', name), columns: [] };
     });
-    return [...uses.values(), ...types];
+    const fields = new Map<string, ViewUse>();
+    for (const { row, id, name } of this.fields) {
+      const columns = [{ id, name, isNeeded: true }];
+      fields.set(`${row.oid} ${id}`, {
+        relationId: row.oid,
+        schema: row.schema,
+        name: keyName('type', row.name),
+        columns,
+      });
+    }
+    return [...uses.values(), ...types, ...fields.values()];
   }
 
   #namedBy(expr: Expr): RelationDescriptor | undefined {

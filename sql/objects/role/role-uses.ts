@@ -3,23 +3,24 @@
  * These dependencies block DROP ROLE and fill `pg_shdepend`.
  */
 import type { Steps } from '../../../src/base/steps.ts';
-import { displayName, typeOfOid } from '../../types/type-registry.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName, isOwnable } from '../../catalog/descriptors.ts';
-import { derivedSchemaOid } from '../../catalog/tables/part-oids.ts';
-import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { allFunctions, signatureOf } from '../../catalog/system/function-rows.ts';
-import { CLASS, classOf } from '../../catalog/system/oids.ts';
-import type { ExtensionEntry, SchemaEntry } from '../../catalog/store/txn-catalog.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { PUBLIC } from '../../catalog/roles/acl.ts';
+import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
-import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import type { ExtensionEntry, SchemaEntry } from '../../catalog/store/txn-catalog.ts';
+import { allFunctions, signatureOf } from '../../catalog/system/function-rows.ts';
+import { CLASS, classOf } from '../../catalog/system/oids.ts';
+import { derivedSchemaOid } from '../../catalog/tables/part-oids.ts';
 import { kindOf } from '../../catalog/tables/table-kinds.ts';
-import { routineSignature } from '../../catalog/routines/routines.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { displayName, typeOfOid } from '../../types/type-registry.ts';
+import { describeRoutine } from '../routine/stored-routines.ts';
 
 export interface RoleUse {
   readonly catalog: number;
@@ -38,6 +39,7 @@ export interface UseSources {
   readonly extensions: readonly ExtensionEntry[];
   /** Formats the name of a relation or type for messages. */
   readonly formatObjectName: (object: { readonly schema: string; readonly name: string }) => string;
+  readonly formatRoutine?: (routine: RoutineDescriptor) => string;
 }
 
 type Place = Omit<RoleUse, 'role' | 'kind'>;
@@ -52,7 +54,17 @@ export function* usesOfRole(
   const schemas = yield* catalog.schemas();
   const extensions = yield* catalog.extensions();
   const shown = (object: { schema: string; name: string }): string => editor.displayName(object);
-  const all = [...roleUses({ roles, descriptors, schemas, extensions, formatObjectName: shown })];
+  const formatRoutine = (routine: RoutineDescriptor): string => describeRoutine(editor, routine);
+  const all = [
+    ...roleUses({
+      roles,
+      descriptors,
+      schemas,
+      extensions,
+      formatObjectName: shown,
+      formatRoutine,
+    }),
+  ];
   return all.filter((use) => use.role === role).sort((a, b) => a.object - b.object);
 }
 
@@ -86,8 +98,8 @@ function* allUses(sources: UseSources): Iterable<RoleUse> {
     const catalog = classOf(descriptor);
     if (!isOwnable(descriptor) || catalog === CLASS.cast) continue;
     const what =
-      descriptor.kind === 'routine'
-        ? `${descriptor.operator ? 'operator' : 'function'} ${routineSignature(descriptor, shown(descriptor))}`
+      descriptor.kind === 'routine' && sources.formatRoutine !== undefined
+        ? sources.formatRoutine(descriptor)
         : `${kindOf(descriptor)} ${shown(descriptor)}`;
     const place = { catalog, object: descriptor.id, column: 0, what };
     yield* usesAt(place, descriptor);

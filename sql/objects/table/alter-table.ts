@@ -23,7 +23,6 @@ import type { Action, Alteration } from './alteration.ts';
 import { alterWith } from './alteration.ts';
 import { setDefault } from './columns/column-defaults.ts';
 import { dropExpression } from './columns/generated-columns.ts';
-import { rejectRenameBreakingViews } from '../../ddl/indirect-readers.ts';
 import { preferLeaders } from './leader-preference.ts';
 import { changeRowSecurity } from '../policy/policies.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -166,7 +165,7 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       return false;
     case 'rename column':
       renameColumn(alteration, action.from.name, action.to.name);
-      yield* rejectRenameBreakingViews(alteration.editor, builder.finish(), action.from.name);
+
       return true;
     case 'rename constraint':
       yield* renameConstraint(alteration, action.from.name, action.to.name);

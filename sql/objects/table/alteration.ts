@@ -43,6 +43,8 @@ export interface Alteration {
   readonly verify: (() => Steps<void>)[];
   /** Changes of the table's name, schema or owner. They are applied last. */
   readonly moves: ObjectMove[];
+  /** True if the statement goes on to alter the table's descendants. */
+  recurses: boolean;
 }
 
 /**
@@ -63,6 +65,7 @@ export function* alterWith(
     rewrite: undefined,
     verify: [],
     moves: [],
+    recurses: false,
   };
   yield* editor.ports.yieldIfDue();
   editor.openTables.set(before.id, alteration.builder);

@@ -1,15 +1,24 @@
 /** Text search configurations and dictionaries as catalog objects. */
-import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
+import { configurationNamedBy } from '../../binder/calls/search-calls.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
+import { keyNameOf } from '../../catalog/namespaces.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import type {
   ConfigurationDescriptor,
   DictionaryDescriptor,
 } from '../../catalog/types/search-objects.ts';
+import { descriptorsReferring } from '../../ddl/dependency-graph.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
-import { rejectIfInStoredValues } from './search-objects.ts';
+import type { StoredText } from '../../ddl/stored-sql.ts';
+import { mapStoredSql, replaceStoredSql } from '../../ddl/stored-sql.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
+import { fullName } from '../../parser/names/relation-names.ts';
+import { mapChildren } from '../../plan/renamed-types.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { descriptorOperations, requireFreePlace } from '../common-operations.ts';
 import { remapConfiguration } from '../remap.ts';
+import { rejectIfInStoredValues } from './search-objects.ts';
 
 export const CONFIGURATION_KIND: DescriptorKind<ConfigurationDescriptor> = {
   ...descriptorOperations('text search configuration'),
@@ -31,7 +40,43 @@ export const CONFIGURATION_KIND: DescriptorKind<ConfigurationDescriptor> = {
     yield* requireFreePlace(editor, configuration, to);
     yield* rejectIfInStoredValues(editor, configuration);
   },
+
+  /** Stored SQL names a configuration in a string, which is looked up again when it is evaluated. */
+  *replace(editor, before, after) {
+    yield* editor.write(after);
+    if (fullName(before) === fullName(after)) return;
+    for (const reader of yield* descriptorsReferring(editor, after.id, () => true)) {
+      if (isOwnable(reader))
+        yield* replaceStoredSql(
+          editor,
+          reader,
+          mapStoredSql(reader, (text) => withNewName(text, before, after)),
+        );
+    }
+  },
 };
+
+function withNewName(
+  text: StoredText,
+  before: ConfigurationDescriptor,
+  after: ConfigurationDescriptor,
+): Partial<StoredText> {
+  const literals = new Set<unknown>();
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    if (literals.has(node)) return { ...node, value: fullName(after) };
+    const expr = node as Expr;
+    const isOfSearch = expr.kind === 'function call' && /tsvector|tsquery|^ts_/.test(expr.name);
+    const named = isOfSearch ? configurationNamedBy(expr.args[0]) : undefined;
+    if (named?.schema === before.schema && named.name === before.name) literals.add(named.literal);
+    return mapChildren(node, change);
+  };
+  const place = { schema: after.schema, name: keyNameOf(after) };
+  return {
+    sql: text.rewritten(<T>(tree: T) => change(tree) as T),
+    uses: text.uses.map((use) => (use.relationId === after.id ? { ...use, ...place } : use)),
+  };
+}
 
 export const DICTIONARY_KIND: DescriptorKind<DictionaryDescriptor> = {
   ...descriptorOperations('text search dictionary'),

@@ -3,19 +3,20 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
-import { namesIn } from '../../catalog/tables/index-parts.ts';
+import { parseKeyName } from '../../catalog/namespaces.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
+import { namesIn } from '../../catalog/tables/index-parts.ts';
 import type { IdMap, ObjectKind } from '../../ddl/object-kind.ts';
-import { changeTable } from '../table/partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import type { Triggered } from './stored-triggers.ts';
-import { describeTrigger, storedTriggers, writeTriggers } from './stored-triggers.ts';
 import type { Part } from '../common-operations.ts';
 import { partOperations, withoutPart, withPart } from '../common-operations.ts';
 import { onOriginal, onUses } from '../references.ts';
 import { remapStoredSql } from '../remap.ts';
 import { onColumnsIn } from '../table/columns/kind.ts';
+import { changeTable } from '../table/partitions/inheritance-links.ts';
+import type { Triggered } from './stored-triggers.ts';
+import { describeTrigger, storedTriggers, writeTriggers } from './stored-triggers.ts';
 
 function changeTriggers(
   editor: SchemaEditor,
@@ -53,7 +54,9 @@ export function triggerReferences(relation: Triggered): Dependency[] {
       ...onColumnsIn(own, relation, [...columns, ...(when ? namesIn(when.sql) : [])], 'normal'),
       ...onUses(
         own,
-        when?.uses.filter(({ relationId }) => relationId !== id),
+        when?.uses.filter(
+          ({ relationId, name }) => relationId !== id || parseKeyName(name).namespace === 'type',
+        ),
       ),
     ];
   });

@@ -13,7 +13,6 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, displayName } from '../../types/type-registry.ts';
 import { rejectTypeChangeIfUsed } from '../table/columns/alter-columns.ts';
 import { collatedType } from '../table/create-table.ts';
-import { rejectRenameBreakingViews } from '../../ddl/indirect-readers.ts';
 import { alterTableWithDescendants } from '../table/partitions/inheritance-alter.ts';
 import { checkColumnType } from '../../ddl/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -91,7 +90,7 @@ export function* alterAttributes(
   }
 }
 
-/** Drops an attribute with its dependents, or rejects renaming or retyping an attribute that a view reads. */
+/** Drops an attribute with its dependents, or rejects changing the type of one that stored SQL reads. */
 function* handleDependents(
   editor: SchemaEditor,
   type: TypeDescriptor,
@@ -101,12 +100,7 @@ function* handleDependents(
   if (change.kind === 'add' || attribute === undefined) return;
   const address = addressAt('column', type.id, attribute.id);
   if (change.kind === 'drop') return yield* dropAll(editor, [address], change);
-  if (change.kind === 'set type')
-    return yield* rejectTypeChangeIfUsed(editor, address, change.name);
-  const attributes = type.attributes?.map((each) =>
-    each === attribute ? { ...each, name: '' } : each,
-  );
-  yield* rejectRenameBreakingViews(editor, { ...type, attributes }, change.name);
+  if (change.kind === 'set type') yield* rejectTypeChangeIfUsed(editor, address, change.name);
 }
 
 function* changed(

@@ -2,19 +2,13 @@
  * Defines the labels of enum types for CREATE TYPE, and changes them for ALTER TYPE. Rows never need rewriting, because
  * they store a label's rank (see enumeration.ts).
  */
-import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
-import { conditionsIn } from '../../catalog/tables/row-security.ts';
-import { definitionOf } from '../../catalog/tables/table-kinds.ts';
-import { descriptorsReferring } from '../../ddl/dependency-graph.ts';
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TypeChange } from '../../parser/ast/ast-schema.ts';
-import { quoteLiteral } from '../../parser/print/print.ts';
 import type { EnumLabel } from '../../types/enumeration.ts';
 import { rankAfter, rankBetween } from '../../types/enumeration.ts';
-import { rejectRenameOfUsedLabel } from './label-users.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 const LABEL_BYTES = 63;
@@ -60,9 +54,8 @@ export function* alterLabels(
       ? yield* withLabel(editor, type.labels, change)
       : renamed(type.labels, change.from, change.to);
   if (labels === undefined) return;
-  if (change.kind === 'rename value') yield* rejectRenameIfMentioned(editor, type, change.from);
+
   yield* editor.write({ ...type, labels, version: type.version + 1 });
-  if (change.kind === 'rename value') yield* rejectRenameOfUsedLabel(editor, type, change.from);
 }
 
 function* withLabel(
@@ -89,41 +82,6 @@ function renamed(labels: readonly EnumLabel[], from: string, to: string): readon
   const at = labelIndexOf(labels, from);
   if (labels.some((label) => label.name === to)) throw duplicateLabel(to);
   return labels.map((label, i) => (i === at ? { ...label, name: to } : label));
-}
-
-/** Rejects renaming a label that a view or policy mentions, because their definitions store the label as text. */
-function* rejectRenameIfMentioned(
-  editor: SchemaEditor,
-  { id }: TypeDescriptor,
-  label: string,
-): Steps<void> {
-  const refuse = (kind: string, place: string): SqlError =>
-    notSupported(
-      `renaming an enum label that is used by a ${kind} is not supported: ${place}`,
-      `Drop the ${kind}, and create it again afterwards.`,
-    );
-  const mentions = ({ sql }: { readonly sql: string }): boolean =>
-    sql.includes(quoteLiteral(label));
-  for (const reader of yield* descriptorsReferring(
-    editor,
-    id,
-    ({ from }) => from.kind === 'rule',
-  )) {
-    if (mentions(must(definitionOf(reader)))) throw refuse('view', editor.displayName(reader));
-  }
-  for (const table of yield* descriptorsReferring(
-    editor,
-    id,
-    ({ from }) => from.kind === 'policy',
-  )) {
-    const policy = (table.kind === 'table' ? table.rowSecurity?.policies : [])?.find((each) =>
-      conditionsIn(each).some(
-        (it) => mentions(it) && it.uses.some(({ relationId }) => relationId === id),
-      ),
-    );
-    if (policy !== undefined)
-      throw refuse('policy', `${policy.name} on ${editor.displayName(table)}`);
-  }
 }
 
 function labelIndexOf(labels: readonly EnumLabel[], name: string): number {

@@ -2,17 +2,25 @@
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { typeOf } from '../../catalog/descriptors.ts';
-import { typeOrArray } from '../../catalog/types/row-types.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
+import { typeOrArray } from '../../catalog/types/row-types.ts';
+import { bindDomainCondition } from '../../compile/row-expressions.ts';
 import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
-import { notSupported } from '../../errors/sql-error.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { requireFreeTypeName } from './user-types.ts';
+import { notSupported } from '../../errors/sql-error.ts';
 import { ENUM_ARRAY_OID_OFFSET, isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { descriptorOperations, noComment, noDependencies, nothing } from '../common-operations.ts';
-import { ofTypeDefinition, onDeclaredType, onNamedRelations, onTypes } from '../references.ts';
+import {
+  ofTypeDefinition,
+  onDeclaredType,
+  onFields,
+  onFieldsOfDefault,
+  onNamedRelations,
+  onTypes,
+} from '../references.ts';
 import { remapDomain, remapFields, remapUses } from '../remap.ts';
+import { requireFreeTypeName } from './user-types.ts';
 
 function describeType(editor: SchemaEditor, type: SqlType): string {
   return `type ${editor.typeDisplayName(type)}`;
@@ -37,6 +45,11 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
       return [
         dependency(check, own, 'auto'),
         ...onTypes(check, types),
+        ...onFields(
+          check,
+          sql,
+          (expr, text) => bindDomainCondition(domain.base, expr, text, types).ctx,
+        ),
         ...onNamedRelations(check, sql, namedRelations),
       ];
     });
@@ -44,6 +57,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
       ...edges,
       ...onDeclaredType(own, domain.base),
       ...onTypes(own, domain.defaultTypes),
+      ...onFieldsOfDefault(own, domain),
       ...onNamedRelations(own, domain.defaultSql, namedRelations),
       ...ofChecks,
     ];

@@ -5,22 +5,23 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { whyCheckOptionIsInvalid } from '../../binder/changes/view-writes.ts';
+import { queryOf } from '../../binder/queries/views.ts';
+import type { ViewColumn, ViewDescriptor, ViewUse } from '../../catalog/descriptors.ts';
 import { BOOLEAN_VIEW_OPTIONS, booleanOf } from '../../catalog/tables/view-options.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { withGroupingKeys } from '../../ddl/stored-sql.ts';
+import { schemaOfNew } from '../../ddl/temporary-objects.ts';
+import { checkColumnType } from '../../ddl/type-usage.ts';
 import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CheckOption, CreateView } from '../../parser/ast/ast-schema.ts';
 import type { FromItem, Query, SelectItem } from '../../parser/ast/ast.ts';
 import { printQuery } from '../../parser/print/print.ts';
-import { formatType } from '../../types/type-registry.ts';
 import { hasFields, sameType } from '../../types/sql-type.ts';
-import type { ViewColumn, ViewDescriptor, ViewUse } from '../../catalog/descriptors.ts';
-import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import { formatType } from '../../types/type-registry.ts';
 import { ownedByUser } from '../role/owners.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
-import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { schemaOfNew } from '../../ddl/temporary-objects.ts';
-import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
-import { queryOf } from '../../binder/queries/views.ts';
 
 export function* createView(editor: SchemaEditor, statement: CreateView): Steps<void> {
   const options = viewOptionsOf(statement);
@@ -67,7 +68,7 @@ export function* createView(editor: SchemaEditor, statement: CreateView): Steps<
     yield* editor.requireNoTypeNamed(schema, view.name);
     yield* editor.takeName(schema, view.name, { kind: 'view', id: view.id });
   }
-  yield* editor.write(view);
+  yield* editor.write(yield* withGroupingKeys(editor, view));
 }
 
 /** Validates and returns a view's options, from `WITH (...)` and from a trailing `WITH CHECK OPTION`. */

@@ -2,24 +2,26 @@
  * Materialized views in the catalog. A materialized view is a table that also stores a query, like a view. Only REFRESH
  * changes its rows (see sql/session/statements/refresh.ts).
  */
+import { assert } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { materializedOf } from '../../catalog/tables/table-kinds.ts';
 import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
-import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
-import { canMatchRowsBy } from '../../exec/tables/refresh-rows.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
-import type { Refresh } from '../../parser/ast/ast-maintenance.ts';
-import { printQuery } from '../../parser/print/print.ts';
-import { beginTable, storeNewTable } from '../table/create-table.ts';
-import { withNames } from './create-view.ts';
 import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { withGroupingKeys } from '../../ddl/stored-sql.ts';
+import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { canMatchRowsBy } from '../../exec/tables/refresh-rows.ts';
+import type { Refresh } from '../../parser/ast/ast-maintenance.ts';
+import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
+import { printQuery } from '../../parser/print/print.ts';
+import { beginTable, storeNewTable } from '../table/create-table.ts';
 import { checkTableParameters } from '../table/storage-parameters.ts';
 import { addColumnsOfQuery } from '../table/table-of-query.ts';
+import { withNames } from './create-view.ts';
 
 /** The catalog part of CREATE or REFRESH MATERIALIZED VIEW. */
 interface Materializing {
@@ -64,7 +66,8 @@ function* create(
   builder.setTraits({
     materialized: { sql, uses: bound.uses, ruleOid, isPopulated: statement.withData },
   });
-  const view = builder.finish();
+  const view = yield* withGroupingKeys(editor, builder.finish());
+  assert(view.kind === 'table', 'a materialized view is a table');
   yield* storeNewTable(editor, view);
   return view;
 }

@@ -1,7 +1,6 @@
 /**
  * Deparses a view's query with the current names of the objects that it uses, so that the text can recreate the view.
  */
-import { configurationNamedBy } from '../../binder/calls/search-calls.ts';
 import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { queryOf } from '../../binder/queries/views.ts';
 import type {
@@ -77,10 +76,7 @@ export function withCurrentNames<T>(
       const now = use && find(use.relationId);
       return now && { collation: { ...part.collation, schema: now.schema, name: now.name } };
     }
-    if (part.kind === 'function call') {
-      const args = withCurrentConfiguration(part, uses, find);
-      if (args !== undefined) return { args: rewritten(args, changesOf) };
-    }
+
     if (part.kind === 'table ref') {
       const [use] = usesOf(part.name.schema, part.name.name);
       const now = use && asRelation(find(use.relationId));
@@ -101,23 +97,6 @@ export function withCurrentNames<T>(
     return now && { schema: now.schema, ...(part.kind === 'function call' && { name: now.name }) };
   };
   return rewritten(node, changesOf) as T;
-}
-
-/** Returns the arguments of a call whose first argument names a text search configuration, with its current name. */
-function withCurrentConfiguration(
-  { args }: FunctionCall,
-  uses: readonly ViewUse[],
-  find: Find,
-): unknown {
-  const named = uses.length === 0 ? undefined : configurationNamedBy(args[0]);
-  if (named === undefined) return undefined;
-  const key = keyName('text search configuration', named.name);
-  const use = uses.find(({ schema, name }) => schema === named.schema && name === key);
-  const now = use && find(use.relationId);
-  return (
-    now &&
-    rewritten(args, (part) => (part === named.literal ? { value: fullName(now) } : undefined))
-  );
 }
 
 function chosenBy(

@@ -2,41 +2,45 @@
  * Maps an object address, as used in `pg_depend`, to the object's kind and name. Used by `pg_identify_object` and
  * related functions.
  */
-import { SYSTEM_COLLATIONS } from '../../catalog/types/collations.ts';
 import type { RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName, typeOf } from '../../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { inputTypes } from '../../catalog/routines/routines.ts';
 import { functionWithOid } from '../../catalog/system/function-rows.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { definitionOf, kindOf } from '../../catalog/tables/table-kinds.ts';
+import { SYSTEM_COLLATIONS } from '../../catalog/types/collations.ts';
 import { writtenType } from '../../catalog/types/type-names.ts';
+import { notSupported } from '../../errors/sql-error.ts';
 import type { ObjectAddress, ObjectIdentity } from '../../functions/catalog-lookups.ts';
+import { fullName } from '../../parser/names/relation-names.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import {
   REGCLASS,
   REGCOLLATION,
+  REGCONFIG,
+  REGDICTIONARY,
   REGOPERATOR,
   REGPROCEDURE,
   REGTYPE,
   typeOid,
 } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
-import { notSupported } from '../../errors/sql-error.ts';
+import { userTypeName, namedPart } from '../../types/user-types.ts';
 import { policiesOf } from '../rows/policy-rows.ts';
-import type { Relation, SchemaSnapshot } from '../schema-snapshot.ts';
 import {
   accessMethodRows,
   databaseRows,
   languageRows,
   tablespaceRows,
 } from '../rows/server-rows.ts';
+import { columnGroupWith } from '../rows/statistics-rows.ts';
+import type { Relation, SchemaSnapshot } from '../schema-snapshot.ts';
 import { indexesOf } from '../table-parts.ts';
-import { userTypeName, namedPart } from '../../types/user-types.ts';
-import { definitionOf, kindOf } from '../../catalog/tables/table-kinds.ts';
 import { functionNameOf, userFunction } from './routine-lookups.ts';
-import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
-import { inputTypes } from '../../catalog/routines/routines.ts';
 
 interface Named {
   readonly oid: number | undefined;
@@ -170,6 +174,26 @@ export function identify(
     }
     case CLASS.collation:
       return ofCollation(schema, shown, object);
+    case CLASS.configuration:
+    case CLASS.dictionary: {
+      const found = schema.searchObjects.find(
+        (each) => each.id === object && classOf(each) === catalog,
+      );
+      const { oid } = catalog === CLASS.configuration ? REGCONFIG : REGDICTIONARY;
+      return found && inSchema(found.kind, found, shown.nameOf(oid, object));
+    }
+    case CLASS.statistics: {
+      const found = columnGroupWith(schema.tables, object);
+      if (found === undefined) return undefined;
+      const place = { schema: found.table.schema, name: found.group.name };
+      // The object is in the schema of its table, so it needs qualifying if the table does.
+      const isQualified = shown.nameOf(REGCLASS.oid, found.table.id) === fullName(found.table);
+      return inSchema(
+        'statistics object',
+        place,
+        isQualified ? fullName(place) : quoteIdentifier(place.name),
+      );
+    }
     case CLASS.defaultAcl:
       throw notSupported('object addresses of default privileges are not supported');
     default:

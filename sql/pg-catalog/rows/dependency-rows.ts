@@ -6,23 +6,24 @@ import type {
   Dependency,
   DependencyType,
 } from '../../catalog/dependencies.ts';
-import type { Descriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, TableDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
+import { namedIndexes } from '../../catalog/descriptors.ts';
 import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named-relations.ts';
-import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
+import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { kindAt, referencesOf } from '../../ddl/object-kind.ts';
 import { KINDS } from '../../objects/all-kinds.ts';
 import { isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
 import type { RelationFacts } from '../relation-facts.ts';
 import { SchemaSnapshot } from '../schema-snapshot.ts';
 import { TEMPLATE_OIDS } from './search-rows.ts';
 import { LANGUAGE_OIDS } from './server-rows.ts';
-import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
 
 /** The values of `deptype`. PostgreSQL has no counterpart of embedded copies. */
 const LETTERS: Readonly<Record<DependencyType, string | undefined>> = {
@@ -56,7 +57,11 @@ function* declaredRows(
   };
   // The columns that a foreign key references come from `ReferencedKey`, which changes less often than their table.
   const isOfKey = ({ from, to, type }: Dependency): boolean =>
-    from.kind === 'constraint' && to.kind === 'column' && type === 'normal';
+    from.kind === 'constraint' &&
+    to.kind === 'column' &&
+    type === 'normal' &&
+    holder.kind === 'table' &&
+    holder.foreignKeys.some(({ oid }) => oid === from.part);
   for (const edge of referencesOf(KINDS, holder)) {
     if (LETTERS[edge.type] !== undefined && !isOfKey(edge))
       yield depends(shown(edge.from), shown(edge.to), edge.type);
@@ -84,12 +89,32 @@ export function* relationDependencyRows(
   const { relation, namespace, others, referencedKeys } = facts;
   if (isSystemRelation(relation)) return;
   yield depends([CLASS.relation, relation.id], [CLASS.schema, namespace]);
-  yield* declaredRows(linked(relation, schema), (id) => others.get(id));
+  yield* declaredRows(linked(relation, schema), (id) => schema.descriptor(id));
+  if (relation.kind === 'table') yield* partitionKeyRows(relation, others);
   for (const [i, { oid }] of relation.kind === 'table' ? relation.foreignKeys.entries() : []) {
     const own: CatalogAddress = [CLASS.constraint, must(oid)];
     const { tableId, indexOid, numbers } = must(referencedKeys[i]);
     for (const number of numbers) yield depends(own, [CLASS.relation, tableId, number]);
     if (indexOid !== undefined) yield depends(own, [CLASS.relation, indexOid]);
+  }
+}
+
+/** A partition's key constraint is attached to the parent's, as its index is. */
+function* partitionKeyRows(
+  table: TableDescriptor,
+  others: RelationFacts['others'],
+): Iterable<SystemRow> {
+  const parent = others.get(table.family?.parentIds[0] ?? 0);
+  if (parent?.kind !== 'table') return;
+  for (const { parentOid, constraintOid } of namedIndexes(table)) {
+    const original = namedIndexes(parent).find(({ oid }) => oid === parentOid)?.constraintOid;
+    if (original === undefined || constraintOid === undefined) continue;
+    yield depends(
+      [CLASS.constraint, constraintOid],
+      [CLASS.constraint, original],
+      'partition parent',
+    );
+    yield depends([CLASS.constraint, constraintOid], [CLASS.relation, table.id], 'partition table');
   }
 }
 

@@ -2,30 +2,31 @@
 import type { Steps } from '../../../../src/base/steps.ts';
 import type { Address } from '../../../catalog/dependencies.ts';
 import { addressAt } from '../../../catalog/dependencies.ts';
-import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
+import { isPartition } from '../../../catalog/partitions/inheritance-tree.ts';
 import { withEmbeddedTypes, defaultSqlOf } from '../../../catalog/types/embedded-types.ts';
 import { resolveTypeName, writtenType } from '../../../catalog/types/type-names.ts';
 import { directDependents } from '../../../ddl/dependency-graph.ts';
 import { dropAll } from '../../../ddl/drop.ts';
+import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
+import { typesNamedIn } from '../../../ddl/named-types.ts';
 import { describeObject } from '../../../ddl/object-kind.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { checkColumnType } from '../../../ddl/type-usage.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { parseExpression } from '../../../parser/parse.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
-import { displayName } from '../../../types/type-registry.ts';
 import { sameType } from '../../../types/sql-type.ts';
+import { displayName } from '../../../types/type-registry.ts';
 import { hasDomains } from '../../../types/user-types.ts';
-import { refuseDefault, setIdentityType } from './alter-identity.ts';
 import type { Action, Alteration } from '../alteration.ts';
 import { verifyLater } from '../alteration.ts';
-import { addColumn, collatedType } from '../create-table.ts';
 import { replaceInForeignKeys } from '../constraints/foreign-keys.ts';
-import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
+import { addColumn, collatedType } from '../create-table.ts';
 import { descendantsOf } from '../partitions/inheritance-links.ts';
-import { typesNamedIn } from '../../../ddl/named-types.ts';
-import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
-import { checkColumnType } from '../../../ddl/type-usage.ts';
-import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { refuseDefault, setIdentityType } from './alter-identity.ts';
+import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
 import { isOnlyWidened } from './stored-form.ts';
 
 export function* addColumnAction(
@@ -97,19 +98,30 @@ export function* dropColumn(alteration: Alteration, action: Action<'drop column'
     return false;
   }
   const dropped = column ?? builder.requireColumn(name);
-  // The descendants' copies of a serial column use its sequence, and are dropped later in the statement.
-  const silently: Address[] = [];
-  for (const table of dropped.ownedSequenceId === undefined
-    ? []
-    : yield* descendantsOf(editor, before)) {
-    const copy = table.columns.find((each) => each.name === name && each.isInherited === true);
-    if (copy !== undefined) silently.push(addressAt('default', table.id, copy.defaultOid));
-  }
+  const later = alteration.recurses ? yield* inheritedCopies(editor, before, name) : [];
   yield* dropAll(editor, [addressAt('column', before.id, dropped.id)], {
     cascade: action.cascade,
-    silently,
+    later,
   });
   return true;
+}
+
+/** Returns the columns that the descendants of a table have only because they inherit this one. */
+function* inheritedCopies(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  name: string,
+): Steps<Address[]> {
+  const copies = new Map<number, Address>();
+  for (const child of yield* descendantsOf(editor, table)) {
+    const copy = child.columns.find((each) => each.name === name && !each.isHidden);
+    const isOnlyInherited = isPartition(child) || copy?.isInherited === true;
+    const losesAll =
+      child.family?.parentIds.every((id) => id === table.id || copies.has(id)) === true;
+    if (copy !== undefined && isOnlyInherited && losesAll)
+      copies.set(child.id, addressAt('column', child.id, copy.id));
+  }
+  return [...copies.values()];
 }
 
 export function setNotNull(alteration: Alteration, action: Action<'set not null'>): boolean {

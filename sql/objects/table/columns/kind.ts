@@ -9,12 +9,9 @@ import type {
   TableDescriptor,
 } from '../../../catalog/descriptors.ts';
 import { columnsByName, isOwnable, ownedSequenceIds } from '../../../catalog/descriptors.ts';
-import { namesIn } from '../../../catalog/tables/index-parts.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
+import { namesIn } from '../../../catalog/tables/index-parts.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
-import { alterTableById } from '../alteration.ts';
-import { viewsNeeding } from '../../../ddl/indirect-readers.ts';
-import { changeTable } from '../partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import type { Part } from '../../common-operations.ts';
 import {
@@ -24,7 +21,16 @@ import {
   nothing,
   partOperations,
 } from '../../common-operations.ts';
-import { onConfigurations, onDeclaredType, onNamedRelations, onTypes } from '../../references.ts';
+import {
+  onConfigurations,
+  onDeclaredType,
+  onFieldsOfDefault,
+  onFieldsOverRow,
+  onNamedRelations,
+  onTypes,
+} from '../../references.ts';
+import { alterTableById } from '../alteration.ts';
+import { changeTable } from '../partitions/inheritance-links.ts';
 
 type Column = Pick<ColumnDescriptor, 'id' | 'name'> & { readonly defaultOid?: number | undefined };
 
@@ -75,17 +81,7 @@ export const COLUMN_KIND: ObjectKind<Part<Column>> = {
   describe: describeColumn,
   setComment: (editor, column, comment) => changeColumn(editor, column, { comment }),
 
-  /** Views may read the column as a field of a row. */
-  impliedDependencies(editor, { holder, part: { id } }) {
-    // The column keeps its position, so that the table's indexes and the aliases of later columns stay valid.
-    const blanked = <T extends Column>(all: readonly T[] = []): T[] =>
-      all.map((each) => (each.id === id ? { ...each, name: '' } : each));
-    const own = addressAt('column', holder.id, id);
-    if (holder.kind === 'table')
-      return viewsNeeding(editor, own, { ...holder, columns: blanked(holder.columns) });
-    if (holder.kind !== 'type') return noDependencies();
-    return viewsNeeding(editor, own, { ...holder, attributes: blanked(holder.attributes) });
-  },
+  impliedDependencies: noDependencies,
 
   drop(editor, { holder, part: { id } }) {
     if (holder.kind === 'type') {
@@ -147,6 +143,8 @@ export function columnReferences(table: TableDescriptor): Dependency[] {
         'normal',
       ),
       ...onTypes(value, [type, ...(column.defaultTypes ?? [])]),
+      ...onFieldsOfDefault(value, column),
+      ...onFieldsOverRow(value, generatedSql, table),
       ...onConfigurations(value, column.configurations),
       ...onNamedRelations(value, defaultSql, table.namedRelations),
     ];

@@ -280,7 +280,10 @@ export function* referencesTo(editor: SchemaEditor, table: TableDescriptor): Ste
   const found: Reference[] = [];
   const isKey = ({ from, to }: Dependency): boolean =>
     from.kind === 'constraint' && to.kind === 'column';
-  for (const from of [table, ...(yield* descriptorsReferring(editor, table.id, isKey))]) {
+  for (const from of [
+    table,
+    ...(yield* descriptorsReferring(editor, table.id, isKey)).filter(({ id }) => id !== table.id),
+  ]) {
     if (from.kind !== 'table') continue;
     for (const key of from.foreignKeys) {
       if (key.referencedTableId === table.id && key.parentOid === undefined)

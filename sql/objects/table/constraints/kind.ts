@@ -13,24 +13,22 @@ import type {
   TypeDescriptor,
 } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
-import { namesIn } from '../../../catalog/tables/index-parts.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
+import { namesIn } from '../../../catalog/tables/index-parts.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
-import { alterTableById } from '../alteration.ts';
-import { viewsNeeding } from '../../../ddl/indirect-readers.ts';
-import { changeTable } from '../partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import type { DomainCheck } from '../../../types/sql-type.ts';
 import type { Part } from '../../common-operations.ts';
 import {
   describeDescriptor,
-  noDependencies,
   partOperations,
   withoutPart,
   withPart,
 } from '../../common-operations.ts';
-import { onNamedRelations, onOriginal, onTypes } from '../../references.ts';
+import { onFieldsOverRow, onNamedRelations, onOriginal, onTypes } from '../../references.ts';
+import { alterTableById } from '../alteration.ts';
 import { onColumnsIn } from '../columns/kind.ts';
+import { changeTable } from '../partitions/inheritance-links.ts';
 
 interface Constraint {
   readonly oid?: number | undefined;
@@ -68,15 +66,6 @@ export const CONSTRAINT_KIND: ObjectKind<Part<Constraint>> = {
   describe: (editor, { holder, part }) =>
     `constraint ${part.name}${holder.kind === 'type' ? '' : ` on ${describeDescriptor(editor, holder)}`}`,
 
-  /** A view that groups by the primary key may select the other columns of the table. */
-  impliedDependencies(editor, { holder, part: { oid } }) {
-    if (holder.kind !== 'table' || holder.primary.constraintOid !== oid) return noDependencies();
-    return viewsNeeding(editor, addressAt('constraint', holder.id, oid), {
-      ...holder,
-      hasPrimaryKey: false,
-    });
-  },
-
   drop(editor, { holder, part: { oid } }) {
     if (holder.kind === 'type')
       return changeChecks(editor, holder, (checks) => withoutPart(checks, oid));
@@ -110,7 +99,9 @@ export function constraintReferences(table: TableDescriptor): Dependency[] {
     const onColumns = onColumnsIn(own, table, namesIn(sql), 'auto');
     return [
       ...(onColumns.length === 0 ? [dependency(own, addressOf(table), 'auto')] : onColumns),
+      ...onColumns.map(({ to }) => dependency(own, to)),
       ...onTypes(own, types),
+      ...onFieldsOverRow(own, sql, table),
       ...onNamedRelations(own, sql, table.namedRelations),
     ];
   });

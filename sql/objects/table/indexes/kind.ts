@@ -3,17 +3,23 @@ import type { Dependency } from '../../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../../catalog/dependencies.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes, referencedIndex } from '../../../catalog/descriptors.ts';
-import { typesOfIndex } from '../../../catalog/types/embedded-types.ts';
+import { CLASS } from '../../../catalog/system/oids.ts';
 import { classOfColumn, usesDefaultBtreeClass } from '../../../catalog/tables/index-classes.ts';
 import { collationIdsOf, needsColumn } from '../../../catalog/tables/index-parts.ts';
-import { CLASS } from '../../../catalog/system/oids.ts';
+import { typesOfIndex } from '../../../catalog/types/embedded-types.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
+import type { Part } from '../../common-operations.ts';
+import { partOperations, withoutPart } from '../../common-operations.ts';
+import {
+  onCollation,
+  onConfigurations,
+  onFieldsOverRow,
+  onOriginal,
+  onTypes,
+} from '../../references.ts';
 import { alterTableById } from '../alteration.ts';
 import { referencesTo } from '../constraints/foreign-keys.ts';
 import { changeTable } from '../partitions/inheritance-links.ts';
-import type { Part } from '../../common-operations.ts';
-import { partOperations, withoutPart } from '../../common-operations.ts';
-import { onCollation, onConfigurations, onOriginal, onTypes } from '../../references.ts';
 
 export const INDEX_KIND: ObjectKind<Part<IndexDescriptor>> = {
   ...partOperations(CLASS.relation, (holder) =>
@@ -67,6 +73,9 @@ export function indexReferences(table: TableDescriptor): Dependency[] {
         dependency(outer, to, 'auto'),
       ),
       ...onTypes(own, typesOfIndex(index)),
+      ...[index.where, ...index.columns.map((each) => each.expression?.sql)].flatMap((sql) =>
+        onFieldsOverRow(own, sql, table),
+      ),
       ...collationIdsOf(index).flatMap((id) => onCollation(own, id)),
       ...index.columns.flatMap(({ expression }) =>
         onConfigurations(own, expression?.configurations),

@@ -67,6 +67,7 @@ function* applyToNamed(
   { changes, isOnly }: { readonly changes: TableChanges; readonly isOnly: boolean },
 ): Steps<boolean> {
   const { editor, before } = alteration;
+  alteration.recurses = !isOnly;
   yield* refuseInChild(editor, before, action);
   yield* refuseInPartitioned(editor, before, action);
   const check = action.kind === 'add constraint' ? action.constraint : undefined;
