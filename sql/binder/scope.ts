@@ -20,7 +20,7 @@ import type { BindContext, BoundQuery } from './bind-context.ts';
 import { columnScalar } from './bind-context.ts';
 import type { KnownTables } from './missing-name.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
-import { QueryNotes } from './queries/query-notes.ts';
+import type { QueryNotes } from './queries/query-notes.ts';
 import { variableColumn } from './variables.ts';
 
 export interface ScopeColumn {

@@ -3,7 +3,7 @@
  * policies and triggers, and the standard bodies and parameter defaults of routines.
  */
 import type { Steps } from '../../src/base/steps.ts';
-import { BindContext } from '../binder/bind-context.ts';
+import type { BindContext } from '../binder/bind-context.ts';
 import { dataStatementsOf } from '../binder/calls/inlining.ts';
 import { tryCoerce } from '../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';

@@ -1,5 +1,5 @@
 /** Builds the dependency edges that many kinds of objects have: on types, and on the objects that stored SQL names. */
-import { BindContext } from '../binder/bind-context.ts';
+import type { BindContext } from '../binder/bind-context.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { Scope } from '../binder/scope.ts';
 import type { Address, Dependency } from '../catalog/dependencies.ts';

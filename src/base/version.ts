@@ -13,4 +13,6 @@ export const SINCE = {
   membershipChanges: 3,
   /** An older leader would treat a look-ahead request as an ordinary NOWAIT, without its limits. */
   lockAhead: 4,
+  /** An older node changes the schema without maintaining the dependency graph. */
+  dependencyGraph: 4,
 } as const;

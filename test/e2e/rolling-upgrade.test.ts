@@ -85,6 +85,37 @@ async function refusesOldProgram(
   await cluster.whenReady(3);
 }
 
+/** Checks that each release sees the dependencies that the other one creates. */
+async function alternatesSchemaChanges(cluster: ProcessCluster): Promise<void> {
+  const newer = await cluster.connect(1);
+  const older = await cluster.connect(2);
+  const clients = [newer, older];
+  for (const [i, maker] of [...clients, ...clients].entries()) {
+    const other = maker === newer ? older : newer;
+    await other.query(
+      `CREATE TYPE mood${i} AS ENUM ('low'); CREATE SEQUENCE s${i}; CREATE TABLE base${i} (n int)`,
+    );
+    await maker.query(
+      `CREATE TABLE t${i} (id int DEFAULT nextval('s${i}'), m mood${i}, b base${i})`,
+    );
+    await maker.query(`CREATE VIEW v${i} AS SELECT id FROM t${i}`);
+    for (const object of [`TYPE mood${i}`, `SEQUENCE s${i}`, `TABLE base${i}`, `TABLE t${i}`])
+      await expect(other.query(`DROP ${object}`), object).rejects.toMatchObject({ code: '2BP01' });
+    await other.query(`ALTER SEQUENCE s${i} RENAME TO z${i}`);
+    await maker.query(`ALTER SEQUENCE z${i} RENAME TO y${i}`);
+    const [inserted] = await other.query(`INSERT INTO t${i} DEFAULT VALUES RETURNING id`);
+    expect(inserted?.rows).toEqual([['1']]);
+    await other.query(`DROP TYPE mood${i} CASCADE`);
+  }
+  await older.query('CREATE FUNCTION counted() RETURNS bigint RETURN (SELECT count(*) FROM t0)');
+  await newer.query('ALTER TABLE t0 RENAME TO renamed');
+  const [count, problems] = await newer.query(
+    'SELECT counted(); SELECT * FROM quorate_check_catalog()',
+  );
+  expect([count?.rows, problems?.rows]).toEqual([[['1']], []]);
+  for (const client of clients) client.close();
+}
+
 it.for(RELEASES)(
   'is upgraded from version $version node by node without losing data',
   { timeout: 300_000 },
@@ -102,6 +133,7 @@ it.for(RELEASES)(
       cluster.startNode(id, MAIN);
       await bank.progress(10, ...NODES);
       if (id === 1 && version === 2) await securesTable(cluster);
+      if (id === 1 && version === 3) await alternatesSchemaChanges(cluster);
       await untilClusterVersion(cluster, id, id === 3 ? RELEASE_VERSION : version);
     }
     await bank.stop();

@@ -145,6 +145,31 @@ it('application objects in a separate database', async () => {
   client.close();
 });
 
+it('drops and renames follow the dependencies in old data', async () => {
+  cluster = await open('applications');
+  const client = await cluster.connect(1, undefined, 'app');
+  const problems = (): Promise<string> => rowsOf(client, 'SELECT * FROM quorate_check_catalog()');
+  expect(await problems()).toBe('');
+  for (const object of [
+    'TYPE mood',
+    'DOMAIN score',
+    'FUNCTION twice',
+    'TABLE people',
+    'SEQUENCE base_n_seq',
+  ])
+    await expect(client.query(`DROP ${object}`), object).rejects.toMatchObject({ code: '2BP01' });
+  await client.query(
+    'ALTER FUNCTION twice RENAME TO doubled; ALTER SEQUENCE base_n_seq RENAME TO numbers',
+  );
+  await client.query("SELECT setval('numbers', 20)");
+  expect(await rowsOf(client, 'INSERT INTO heir DEFAULT VALUES RETURNING doubled(n)')).toBe('42');
+  expect(await problems()).toBe('');
+  await client.query('DROP SCHEMA public CASCADE');
+  expect(await rowsOf(client, 'SELECT relname FROM pg_class WHERE oid >= 16384')).toBe('');
+  expect(await problems()).toBe('');
+  client.close();
+});
+
 it.each(VERSIONS)('version %i', async (version) => {
   cluster = await open(`format-${version}`);
   const read = (): Promise<string> => answers(QUERIES);
@@ -154,6 +179,10 @@ it.each(VERSIONS)('version %i', async (version) => {
   await client.query(
     "INSERT INTO people (name, age) VALUES ('new', 1); DELETE FROM people WHERE name = 'new'",
   );
+  await client.query(
+    'ALTER SEQUENCE tickets RENAME TO moved; ALTER SEQUENCE moved RENAME TO tickets',
+  );
+  expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
   client.close();
   await cluster.kill(1);
   cluster.startNode(1);

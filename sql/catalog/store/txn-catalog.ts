@@ -15,10 +15,23 @@ import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../../src/base/kv/kv
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { SINCE } from '../../../src/base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
+import type { Descriptor } from '../descriptors.ts';
+import { rolesIn } from '../roles/databases.ts';
+import type { RolePrivileges } from '../roles/role-privileges.ts';
+import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
+import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snapshot-privileges.ts';
+import { SHARED_CLASSES } from '../system/oids.ts';
+import { derivedSchemaOid } from '../tables/part-oids.ts';
+import { checkTemporarySchema, requirePermanentSchema } from '../temporary/temporary-checks.ts';
+import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from '../temporary/temporary-ids.ts';
+import type { TemporaryStore } from '../temporary/temporary-store.ts';
+import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary/type-refresh.ts';
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
 import { changedIds } from './catalog-changes.ts';
@@ -32,20 +45,8 @@ import {
 } from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
-import type { Descriptor } from '../descriptors.ts';
-import { derivedSchemaOid } from '../tables/part-oids.ts';
-import { rolesIn } from '../roles/databases.ts';
-import type { RolePrivileges } from '../roles/role-privileges.ts';
-import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
-import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
-import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snapshot-privileges.ts';
 import type { GraphState } from './schema-version.ts';
 import { encodeSchemaVersion, graphStateOf } from './schema-version.ts';
-import { SHARED_CLASSES } from '../system/oids.ts';
-import { checkTemporarySchema, requirePermanentSchema } from '../temporary/temporary-checks.ts';
-import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from '../temporary/temporary-ids.ts';
-import type { TemporaryStore } from '../temporary/temporary-store.ts';
-import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary/type-refresh.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -529,7 +530,7 @@ export class TxnCatalog {
   }
 
   #completeGraphState(): GraphState {
-    return 'final';
+    return this.#kv.clusterVersion() >= SINCE.dependencyGraph ? 'final' : 'provisional';
   }
 
   /** Returns true if this transaction has dropped the descriptor. */

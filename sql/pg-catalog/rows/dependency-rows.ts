@@ -21,7 +21,7 @@ import { isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
 import type { RelationFacts } from '../relation-facts.ts';
-import { SchemaSnapshot } from '../schema-snapshot.ts';
+import type { SchemaSnapshot } from '../schema-snapshot.ts';
 import { TEMPLATE_OIDS } from './search-rows.ts';
 import { LANGUAGE_OIDS } from './server-rows.ts';
 
