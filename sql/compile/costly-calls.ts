@@ -57,7 +57,7 @@ const NUMERIC_CALLS = namesOf('sqrt ln log log10 exp power pow ^ factorial');
 const BYTE_CALLS = namesOf(
   'hashtext ~~ !~~ ~~* !~~* replace reverse translate encode decode convert_to convert_from',
 );
-/** Hash functions, which native code computes about as fast as a value can be sent to another process. */
+/** Hash functions. They are fast enough that sending the value to another process pays off only for megabytes. */
 const HASH_CALLS = namesOf('md5 sha224 sha256 sha384 sha512 digest hmac');
 /**
  * The calls on arrays and rows that are worth offloading. Most others are faster than sending the elements to another

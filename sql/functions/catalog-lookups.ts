@@ -1,4 +1,4 @@
-/** What built-in functions may ask about the catalog. The layers that own the catalog implement these interfaces. */
+/** Catalog lookups for built-in functions. The layers that own the catalog implement these interfaces. */
 import type { Span } from '../../src/base/span.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';

@@ -272,10 +272,10 @@ const AGES: readonly FunctionEntry[] = [
     'age',
     [TIMESTAMPTZ, TIMESTAMPTZ],
     INTERVAL,
-    (micros, time, ctx) =>
+    (end, start, ctx) =>
       ageBetween(
-        timestampOfTimestamptz(micros, ctx.timeZone),
-        timestampOfTimestamptz(time, ctx.timeZone),
+        timestampOfTimestamptz(end, ctx.timeZone),
+        timestampOfTimestamptz(start, ctx.timeZone),
       ),
     STABLE,
   ),

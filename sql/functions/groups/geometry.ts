@@ -290,7 +290,7 @@ export const GEOMETRY_GROUP: FunctionGroup = {
     ofPoints('lseg', LSEG, shapes.packPoints),
     ofPoints('line', LINE, (points) => lineThrough(points, '22023')),
     entry('circle', [POINT, FLOAT8], CIRCLE, (at, radius) => {
-      return shapes.packCircle({ center: pointOf(at), radius: radius });
+      return shapes.packCircle({ center: pointOf(at), radius });
     }),
     entry('polygon', [INT4, CIRCLE], POLYGON, (count, circle) => {
       return circleAsPolygon(circle, count);

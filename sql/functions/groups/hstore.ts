@@ -118,7 +118,7 @@ const OF_ROW = typedEntry(
   HSTORE,
   ([type]) =>
     (given, ctx) => {
-      const row = given === null ? { type: type, value: null } : unmixed(type, given);
+      const row = given === null ? { type, value: null } : unmixed(type, given);
       const pairs = fieldsOf(row.type).map((field, i) => {
         const value = (row.value as ArrayValue | null)?.elements[i] ?? null;
         return pairOf(field.name, value === null ? null : encodeText(field.type, value, ctx));

@@ -292,7 +292,7 @@ const PRIVILEGES = [
 
 type ObjectName = string | number;
 
-/** The types by which a privilege function identifies a role. Without a role, it asks about the current user. */
+/** The types by which a privilege function identifies a role. Without one, the function checks the current user. */
 const ROLE_TYPES = [undefined, NAME, OID];
 
 function privilegeFunctions(

@@ -278,7 +278,7 @@ const SESSION: readonly FunctionEntry[] = [
     'current_setting',
     [TEXT, BOOL],
     TEXT,
-    (name, flag, ctx) => currentSetting(ctx, name, flag),
+    (name, isMissingOk, ctx) => currentSetting(ctx, name, isMissingOk),
     STABLE,
   ),
 ];

@@ -164,7 +164,7 @@ export function* splitByRegex(value: string, pattern: string, flags: string): It
   yield value.slice(done);
 }
 
-/** Reads and validates the argument `start` at `index` and the argument `n` after it. */
+/** Validates the arguments `start` and `n`. */
 function matchSelectorOf(nthMin: number, start = 1, nth = 1): MatchSelector {
   return { start: checked('start', start, 1), nth: checked('n', nth, nthMin) };
 }
