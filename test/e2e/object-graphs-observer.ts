@@ -65,7 +65,7 @@ function normalized(line: string): string {
     line
       .replace(/\w+\.(?=statistics_\d)/g, '')
       .replace(/(depends on|->) function (\S*range_\d\w*)\(\S*\)/, '$1 type $2')
-      // Of several objects that prevent a change of type, PostgreSQL names whichever its catalog scan finds first.
+      // If several objects prevent a change of type, PostgreSQL names the first that its catalog scan finds.
       .replace(
         /(cannot alter type of a column used|cannot alter (?:table|type) \S+ because column) .*/,
         '$1 ...',
