@@ -5,13 +5,13 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Address, Dependency, DependencyType } from '../catalog/dependencies.ts';
-import { addressOf, isSameAddress } from '../catalog/dependencies.ts';
+import { addressAt, addressOf, isSameAddress } from '../catalog/dependencies.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SchemaEditor } from './schema-editor.ts';
 import { edgesAround } from './dependency-graph.ts';
 import type { CatalogObject } from './object-kind.ts';
 import { describeObject, kindAt } from './object-kind.ts';
+import type { SchemaEditor } from './schema-editor.ts';
 
 /** Why an object is dropped: the statement names it, it owns a dependent, or an edge of that type leads to it. */
 type Reason = 'named' | 'owner' | DependencyType;
@@ -132,7 +132,9 @@ class DependentSearch {
     const owner = outgoing('extension') ?? outgoing('internal');
     if (owner !== undefined && !this.includes(owner)) {
       if (cause === undefined) {
-        if (this.#named.some((each) => isSameAddress(each, owner))) return;
+        const whole = owner.kind === 'column' ? addressAt('relation', owner.id) : owner;
+        if (this.#named.some((each) => isSameAddress(each, owner) || isSameAddress(each, whole)))
+          return;
         throw yield* requiredBy(editor, object, original ?? owner);
       }
       // The owner is dropped instead, and its visit comes back to this object.

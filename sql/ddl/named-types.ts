@@ -184,7 +184,7 @@ function* routinesCalledIn(
   return named.filter(({ id }) => uses?.some(({ relationId }) => relationId === id) !== false);
 }
 
-function callsIn(node: unknown): readonly FunctionCall[] {
+export function callsIn(node: unknown): readonly FunctionCall[] {
   if (typeof node !== 'object' || node === null) return [];
   const within = Object.values(node).flatMap(callsIn);
   return 'kind' in node && node.kind === 'function call'
@@ -192,7 +192,7 @@ function callsIn(node: unknown): readonly FunctionCall[] {
     : within;
 }
 
-function typeNamesIn(node: unknown): readonly TypeName[] {
+export function typeNamesIn(node: unknown): readonly TypeName[] {
   if (typeof node !== 'object' || node === null) return [];
   if ('arrayDimensions' in node) return [node as TypeName];
   return Object.values(node).flatMap(typeNamesIn);

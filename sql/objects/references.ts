@@ -14,11 +14,13 @@ import type {
 } from '../catalog/descriptors.ts';
 import { relationTextsIn } from '../catalog/named-relations.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
-import { isSignature } from '../catalog/routines/called-routines.ts';
+import { isSignature, routinesAmong } from '../catalog/routines/called-routines.ts';
+import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
 import { bindValue, contextOf } from '../compile/row-expressions.ts';
+import { callsIn, typeNamesIn } from '../ddl/named-types.ts';
 import { withoutInheritance } from '../ddl/stored-sql.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
@@ -36,6 +38,33 @@ export function onTypes(from: Address, types: readonly SqlType[] = []): Dependen
     if (id < FIRST_OBJECT_ID) return [];
     return dependency(from, addressAt(id === typeOid(type) ? 'type' : 'array type', id));
   });
+}
+
+/**
+ * Returns the edges of an expression that also embeds what the bodies of its functions use. A standard body has its own
+ * edges to those objects. Any other body has none, so the expression keeps them from being dropped.
+ */
+export function onTypesTransitively(
+  from: Address,
+  sql: string | undefined,
+  types: readonly SqlType[] = [],
+): Dependency[] {
+  const ofBodies = routinesAmong(types.filter(isSignature)).flatMap(
+    (each) => resolvedBodyOf(each)?.uses ?? [],
+  );
+  if (sql === undefined || ofBodies.length === 0) return onTypes(from, types);
+  const expr = parseExpression(sql);
+  const names = new Set([...callsIn(expr), ...typeNamesIn(expr)].map(({ name }) => name));
+  const isOnlyOfBody = (type: SqlType): boolean => {
+    const [id, name = ''] = isSignature(type)
+      ? [type.routine.id, type.routine.name]
+      : [typeOid(type), userTypeName(type)?.name];
+    return !names.has(name) && ofBodies.some(({ relationId }) => relationId === id);
+  };
+  return onTypes(
+    from,
+    types.filter((type) => !isOnlyOfBody(type)),
+  );
 }
 
 export function onCollation(from: Address, oid = 0): Dependency[] {

@@ -16,8 +16,6 @@ export interface Difference {
   readonly script: string;
 }
 
-/** Matches the refusals that the manual lists among the differences from PostgreSQL. */
-const UNSUPPORTED = /^ERROR 0A000 renaming type range_\d+ is not supported/;
 const LINES_SHOWN_MAX = 6;
 /** How many users of an object are tried after each operation on it. Direct users come first. Schemas have no limit. */
 const PROBES_MAX = 5;
@@ -40,6 +38,17 @@ function mismatches([postgres, quorate]: Pair<readonly string[]>): string[] {
     ...only('only PostgreSQL', postgres, new Set(quorate)).sort(),
     ...only('only Quorate', quorate, new Set(postgres)).sort(),
   ];
+}
+
+function isExpected(
+  sql: string,
+  postgres: string | undefined,
+  quorate: string | undefined,
+): boolean {
+  // The manual lists this refusal among the differences from PostgreSQL.
+  if (/^ERROR 0A000 renaming type range_\d+ is not supported/.test(quorate ?? '')) return true;
+  // A change of type can have several obstacles, which the two servers check in different orders.
+  return sql.endsWith(' type bigint') && postgres !== undefined && quorate !== undefined;
 }
 
 export class GraphComparison {
@@ -80,7 +89,7 @@ export class GraphComparison {
       if (isCreated) {
         missing.delete(object.name);
         this.#objects.push(object);
-      } else {
+      } else if (postgres.error !== quorate.error) {
         const lines = [
           `${postgres.error ?? 'succeeds'}, but Quorate: ${quorate.error ?? 'succeeds'}`,
         ];
@@ -116,7 +125,7 @@ export class GraphComparison {
         this.#redundant.add(`${sql} cascade`);
         await this.#compareSurvivors(object, operation);
       }
-    } else if (!UNSUPPORTED.test(quorate.error ?? '')) {
+    } else if (!isExpected(sql, postgres.error, quorate.error)) {
       const line = `${postgres.error ?? 'succeeds'}, but Quorate: ${quorate.error ?? 'succeeds'}`;
       const details = mismatches([postgres.lines, quorate.lines]);
       this.#report('outcome', [line, ...details], [sql], object);

@@ -454,7 +454,7 @@ insert into ${ref} values (1, 1)`;
       ],
     });
     this.#addType(ref, `'(1,)'::${ref}`);
-    this.#terms.push({ level: NO_SUBQUERY, of: (x) => `(row(${x}, null)::${ref}).head` });
+    this.#terms.push({ level: NO_SUBQUERY, of: (x) => `(row(${x}, null::${sql})::${ref}).head` });
     const typed = this.#named('typed');
     this.#addOwned('table', typed, {
       ddl: `create table ${typed.ref} of ${ref}`,
@@ -538,7 +538,9 @@ alter ${target} alter mapping for asciiword with ${dictionary.ref}`,
       probe: `select ${ref}(${fallback === '' ? '1' : ''})`,
       signature: '(int)',
     });
-    this.#terms.push({ level: isImmutable ? IMMUTABLE : NO_SUBQUERY, of: (x) => `${ref}(${x})` });
+    // Unlike PostgreSQL, Quorate makes an index depend on the objects that a string body of its function names.
+    const fitsIndex = isImmutable && (form !== 'string' || namesIn(result).length === 0);
+    this.#terms.push({ level: fitsIndex ? IMMUTABLE : NO_SUBQUERY, of: (x) => `${ref}(${x})` });
   }
 
   /** Adds a function with a user-defined type as its argument, and a relation's row type as its result. */

@@ -49,10 +49,11 @@ const DEPENDENCIES = `select concat(pg_describe_object(classid, objid, objsubid)
   from pg_depend where objid >= ${FIRST_USER_OID} and refobjid >= ${FIRST_USER_OID} and deptype <> 'e'`;
 
 /**
- * Matches what Quorate lacks by design: TOAST tables, the triggers that implement foreign keys, and a schema of its own
- * for a statistics object.
+ * Matches what Quorate lacks by design: TOAST tables, edges to the functions of extensions, the triggers that implement
+ * foreign keys, and a schema of its own for a statistics object.
  */
-const ABSENT = /pg_toast|RI_ConstraintTrigger|^statistics object \S+ -> schema/;
+const ABSENT =
+  /pg_toast|-> function \S*(exist|hstore_\w+)\(|RI_ConstraintTrigger|^statistics object \S+ -> schema/;
 
 /**
  * Matches the lines about the objects that PostgreSQL creates with a range type. In Quorate the constructors and the cast
@@ -65,6 +66,10 @@ function normalized(line: string): string {
     line
       .replace(/\w+\.(?=statistics_\d)/g, '')
       .replace(/(depends on|->) function (\S*range_\d\w*)\(\S*\)/, '$1 type $2')
+      // In PostgreSQL the constructors stay behind when a range type moves.
+      .replace(/type \w+\.(?=range_\d)/g, 'type ')
+      // An expression that names an array type depends on the element type in Quorate.
+      .replace(/^(?!(?:DETAIL )?(?:column|type) )(.* type \S+)\[\]/, '$1')
       // If several objects prevent a change of type, PostgreSQL names the first that its catalog scan finds.
       .replace(
         /(cannot alter type of a column used|cannot alter (?:table|type) \S+ because column) .*/,
@@ -126,7 +131,8 @@ export class Observer {
 
   /** Runs a statement inside the current transaction, and undoes it. */
   async probe(sql: string): Promise<string[]> {
-    const { error, lines } = await this.attempt(`savepoint probe; ${sql}`);
+    // A cached plan of PostgreSQL can outlive the names in a function's body.
+    const { error, lines } = await this.attempt(`savepoint probe; discard plans; ${sql}`);
     await this.rows('rollback to probe');
     // Only the SQLSTATE counts, because other tests compare the messages of queries. For a type in a missing schema,
     // Quorate reports the type and PostgreSQL the schema.

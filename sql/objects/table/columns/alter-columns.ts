@@ -202,6 +202,7 @@ const TYPE_CHANGE_BLOCKERS: Partial<Record<Address['kind'], string>> = {
   trigger: 'in a trigger definition',
   routine: 'by a function or procedure',
   rule: 'by a view or rule',
+  default: 'by a generated column',
 };
 
 export function* rejectTypeChangeIfUsed(
@@ -211,7 +212,12 @@ export function* rejectTypeChangeIfUsed(
 ): Steps<void> {
   for (const dependent of yield* directDependents(editor, column)) {
     const how = TYPE_CHANGE_BLOCKERS[dependent.address.kind];
-    if (how === undefined) continue;
+    // The table's own generated columns are checked with the new type (generated-columns.ts).
+    if (
+      how === undefined ||
+      (dependent.address.kind === 'default' && dependent.address.id === column.id)
+    )
+      continue;
     throw notSupported(`cannot alter type of a column used ${how}`).with({
       detail: `${describeObject(editor, dependent)} depends on column "${name}"`,
     });

@@ -28,6 +28,7 @@ import {
   onFieldsOverRow,
   onNamedRelations,
   onTypes,
+  onTypesTransitively,
 } from '../../references.ts';
 import { alterTableById } from '../alteration.ts';
 import { changeTable } from '../partitions/inheritance-links.ts';
@@ -142,7 +143,8 @@ export function columnReferences(table: TableDescriptor): Dependency[] {
         generatedSql === undefined ? [] : namesIn(generatedSql),
         'normal',
       ),
-      ...onTypes(value, [type, ...(column.defaultTypes ?? [])]),
+      ...onTypes(value, [type]),
+      ...onTypesTransitively(value, generatedSql, column.defaultTypes),
       ...onFieldsOfDefault(value, column),
       ...onFieldsOverRow(value, generatedSql, table),
       ...onConfigurations(value, column.configurations),

@@ -6,7 +6,6 @@ import { namedIndexes, referencedIndex } from '../../../catalog/descriptors.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
 import { classOfColumn, usesDefaultBtreeClass } from '../../../catalog/tables/index-classes.ts';
 import { collationIdsOf, needsColumn } from '../../../catalog/tables/index-parts.ts';
-import { typesOfIndex } from '../../../catalog/types/embedded-types.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
 import type { Part } from '../../common-operations.ts';
 import { partOperations, withoutPart } from '../../common-operations.ts';
@@ -15,7 +14,7 @@ import {
   onConfigurations,
   onFieldsOverRow,
   onOriginal,
-  onTypes,
+  onTypesTransitively,
 } from '../../references.ts';
 import { alterTableById } from '../alteration.ts';
 import { referencesTo } from '../constraints/foreign-keys.ts';
@@ -60,6 +59,11 @@ export function indexReferences(table: TableDescriptor): Dependency[] {
     const columns = table.columns
       .filter((column) => needsColumn(index, column))
       .map(({ id }) => addressAt('column', table.id, id));
+    const expressions = [
+      { sql: index.where, types: index.whereTypes },
+      ...index.columns.flatMap(({ expression }) => expression ?? []),
+    ];
+    const hasPlainColumn = index.columns.some(({ expression }) => expression === undefined);
     const classes = index.columns
       .filter(
         (column) => column.operatorClass !== undefined && !usesDefaultBtreeClass(index, column),
@@ -69,13 +73,14 @@ export function indexReferences(table: TableDescriptor): Dependency[] {
     return [
       ...onOriginal(own, table, index.parentOid),
       ...(index.isConstraint ? [dependency(own, outer, 'internal')] : []),
-      ...(columns.length === 0 ? [addressOf(table)] : columns).map((to) =>
+      ...(hasPlainColumn ? columns : [addressOf(table), ...columns]).map((to) =>
         dependency(outer, to, 'auto'),
       ),
-      ...onTypes(own, typesOfIndex(index)),
-      ...[index.where, ...index.columns.map((each) => each.expression?.sql)].flatMap((sql) =>
-        onFieldsOverRow(own, sql, table),
-      ),
+      ...expressions.flatMap(({ sql, types }) => [
+        ...onTypesTransitively(own, sql, types),
+        ...onFieldsOverRow(own, sql, table),
+      ]),
+
       ...collationIdsOf(index).flatMap((id) => onCollation(own, id)),
       ...index.columns.flatMap(({ expression }) =>
         onConfigurations(own, expression?.configurations),
