@@ -31,6 +31,10 @@ export function keyUnderCtid(scalar: Scalar): Scalar | undefined {
   return scalar.kind === 'call' && scalar.fn.impl === CTID ? scalar.args[0] : undefined;
 }
 
+export function isCtid(scalar: Scalar): boolean {
+  return keyUnderCtid(scalar) !== undefined;
+}
+
 /** Returns a key column in the form in which it can be compared. */
 export function rowKeyOf(key: Scalar): Scalar {
   return call('row key', TEXT, key, ROW_KEY, 'immutable');

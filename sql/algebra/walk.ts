@@ -14,6 +14,7 @@ import { containsObjectNames } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
 import type { CalledRoutine } from '../functions/function-types.ts';
+import { COMPARISONS } from '../types/comparisons.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -244,7 +245,6 @@ const LEAKPROOF_KINDS: ReadonlySet<Scalar['kind']> = new Set([
   'is null',
   'is boolean',
 ]);
-const COMPARISONS: ReadonlySet<string> = new Set(['=', '<>', '<', '<=', '>', '>=']);
 
 /**
  * Returns true if the expression is leakproof: it cannot fail and has no side effects, so it reveals nothing about the
@@ -312,6 +312,12 @@ export function columnsIn(scalar: Scalar, into: Set<ColumnId> = new Set()): Set<
   if (scalar.kind === 'subquery') for (const id of freeColumns(scalar.query)) into.add(id);
   for (const operand of operandsOf(scalar)) columnsIn(operand, into);
   return into;
+}
+
+/** Returns true if an expression references any of the columns. */
+export function usesAny(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
+  for (const id of columnsIn(scalar)) if (ids.has(id)) return true;
+  return false;
 }
 
 /** Returns a relation's own expressions, excluding those of its inputs. */

@@ -18,8 +18,7 @@ import type { EvalContext, Offloader } from '../functions/eval-context.ts';
 import { unreachable } from '../../src/base/assert.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
-import type { ScalarFrame } from './frame.ts';
-import { NO_ROW } from './frame.ts';
+import { NO_ROW, frameOf } from './frame.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
 import { DATE } from '../types/sql-type.ts';
 import { MICROS_PER_DAY } from '../types/datetime/calendar.ts';
@@ -257,7 +256,3 @@ const NOTHING: CompileEnv = {
   outerSlotOf: () => 0,
   subquery: () => () => null,
 };
-
-function frameOf(ctx: EvalContext): ScalarFrame {
-  return { execution: undefined, parameters: [], ctx, outer: NO_ROW, memo: new Map() };
-}

@@ -31,3 +31,7 @@ export const NO_MEMO = new Map<object, unknown>();
 export function hasOwnMemo({ memo, execution }: ScalarFrame): boolean {
   return memo !== NO_MEMO && execution !== undefined;
 }
+
+export function frameOf(ctx: EvalContext, parameters: readonly Datum[] = NO_ROW): ScalarFrame {
+  return { execution: undefined, parameters, ctx, outer: NO_ROW, memo: new Map() };
+}

@@ -16,6 +16,7 @@ import { noteLargeCall } from './large-call-count.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes, isVariableSize } from '../types/datum-size.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import { COMPARISONS } from '../types/comparisons.ts';
 
 /** Values smaller than this are not checked. */
 export const LARGE_BYTES = 8 << 10;
@@ -64,7 +65,6 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
 );
 /** The internal calls that read, write or test part of an array, row or jsonb value, or that check a domain. */
 const PART_ACCESS = /^((jsonb )?subscript$|(field|write|row|checked) )/;
-const COMPARISONS: ReadonlySet<string> = new Set(['=', '<>', '<', '<=', '>', '>=']);
 /** Calls that read a jsonb value in place. They check the heap themselves for the nodes that they keep. */
 const JSONB_READS =
   /^(->|#>|@>|<@|@\?|@@|\?[|&]?|jsonb_(path_.*|exists.*|contain.*|extract_path|array_elements|each))$/;

@@ -25,7 +25,6 @@ import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesOf } from '../catalog/types/type-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
-import type { EvalContext } from '../functions/eval-context.ts';
 import { foldScalar, foldCheapParts } from './fold.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { SYSTEM_ONLY } from '../catalog/types/collations.ts';
@@ -33,8 +32,8 @@ import { parseExpression } from '../parser/parse.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { FOLD_CONTEXT } from './fold-context.ts';
-import type { Compiled, ScalarFrame } from './frame.ts';
-import { NO_ROW } from './frame.ts';
+import type { Compiled } from './frame.ts';
+import { frameOf } from './frame.ts';
 import { OuterColumns, RowEnv } from './row-env.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import { checkersBy } from '../functions/value-checks.ts';
@@ -84,10 +83,6 @@ export function contextIn(
     evalContext: FOLD_CONTEXT,
     notes,
   });
-}
-
-export function frameOf(ctx: EvalContext, parameters: readonly Datum[] = NO_ROW): ScalarFrame {
-  return { execution: undefined, parameters, ctx, outer: NO_ROW, memo: new Map() };
 }
 
 export interface BoundOverRow {

@@ -188,6 +188,14 @@ export function invalidTextRepresentation(
   );
 }
 
+export function invalidParameterValue(message: string, fields?: SqlErrorFields): SqlError {
+  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, fields);
+}
+
+export function badCopyFormat(message: string, hint?: string): SqlError {
+  return new SqlError(SQLSTATE.BAD_COPY_FILE_FORMAT, message, { hint });
+}
+
 /** Builds an error such as `integer out of range`. `what` is usually a type name. */
 export function outOfRange(what: string): SqlError {
   return new SqlError(SQLSTATE.NUMERIC_VALUE_OUT_OF_RANGE, `${what} out of range`);

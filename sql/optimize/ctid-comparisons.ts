@@ -4,7 +4,14 @@
  * comparison fails for a value that the session does not know, instead of selecting unrelated rows.
  */
 import { must } from '../../src/base/assert.ts';
-import { keyOfTid, keysOfTids, keyUnderCtid, orderedTid, rowKeyOf } from '../algebra/ctid.ts';
+import {
+  keyOfTid,
+  keysOfTids,
+  keyUnderCtid,
+  orderedTid,
+  rowKeyOf,
+  isCtid,
+} from '../algebra/ctid.ts';
 import type { Rel } from '../algebra/rel.ts';
 import type { BinaryScalar, InScalar, Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, rewriteScalar, scalarsOf, someScalar } from '../algebra/walk.ts';
@@ -22,10 +29,6 @@ export function rewriteCtidComparisons(rel: Rel): Rel {
   const inside = mapInputs(rel, rewriteCtidComparisons);
   const hasCtid = scalarsOf(inside).some((scalar) => someScalar(scalar, isCtid));
   return hasCtid ? mapScalars(inside, (scalar) => rewriteScalar(scalar, rewritten)) : inside;
-}
-
-function isCtid(scalar: Scalar): boolean {
-  return keyUnderCtid(scalar) !== undefined;
 }
 
 function rewritten(scalar: Scalar): Scalar | undefined {

@@ -2,7 +2,7 @@
 import type { BinaryScalar, ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
-import { columnsIn, isVolatile, mayWait, rewriteScalar } from '../algebra/walk.ts';
+import { isVolatile, mayWait, rewriteScalar, usesAny } from '../algebra/walk.ts';
 import { conditionsOf, isEquality } from './conditions.ts';
 
 /** How many left joins `impliedUnlessNull` follows. It is called for each join of a chain. */
@@ -53,7 +53,7 @@ export function impliedUnlessNull(
   const below = impliedUnlessNull(rel.left, conjuncts, own, depth + 1);
   const right = outputIds(rel.right);
   const implied = impliedBy([...conditionsOf(rel.condition), ...conjuncts, ...below], own);
-  return [...below, ...implied.filter((c) => [...columnsIn(c)].some((id) => right.has(id)))];
+  return [...below, ...implied.filter((c) => usesAny(c, right))];
 }
 
 type Pair = readonly [ColumnScalar, ColumnScalar];
@@ -87,7 +87,7 @@ function knownColumn(
   own: ReadonlySet<ColumnId>,
 ): ColumnScalar | undefined {
   const isFixed = (scalar: Scalar): boolean =>
-    !isVolatile(scalar) && !mayWait(scalar) && [...columnsIn(scalar)].every((id) => !own.has(id));
+    !isVolatile(scalar) && !mayWait(scalar) && !usesAny(scalar, own);
   if (left.kind === 'column' && own.has(left.id)) return isFixed(right) ? left : undefined;
   if (right.kind === 'column' && own.has(right.id)) return isFixed(left) ? right : undefined;
   return undefined;

@@ -5,7 +5,7 @@
  *
  * The origin of values is not traced. If a statement numbers rows, all its comparisons of `tid` values are checked.
  */
-import { keyUnderCtid, orderedTid, orderedTids } from '../algebra/ctid.ts';
+import { isCtid, orderedTid, orderedTids } from '../algebra/ctid.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import type { BinaryScalar, Scalar } from '../algebra/scalar.ts';
@@ -18,10 +18,6 @@ import { BOOL } from '../types/sql-type.ts';
 /** Must run after `rewriteCtidComparisons` has run on the statement and on all its subqueries. */
 export function checkIndirectCtidComparisons(rel: Rel): Rel {
   return someInRel(rel, (scalar) => someScalar(scalar, isCtid)) ? checkedRel(rel) : rel;
-}
-
-function isCtid(scalar: Scalar): boolean {
-  return keyUnderCtid(scalar) !== undefined;
 }
 
 function isTid({ type }: Pick<Scalar, 'type'>): boolean {

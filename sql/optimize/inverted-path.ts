@@ -7,7 +7,7 @@ import { must } from '../../src/base/assert.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { columnsIn, isVolatile } from '../algebra/walk.ts';
+import { isVolatile, usesAny } from '../algebra/walk.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { classOfColumn, indexedType } from '../catalog/tables/index-classes.ts';
 import { KEY_RULES } from '../functions/inverted/key-kinds.ts';
@@ -168,7 +168,7 @@ function keysFor(
   const isLeft = isColumn(left);
   if (!isLeft && (isAny || !isColumn(right))) return undefined;
   const other = isLeft ? right : left;
-  const isOwn = [...columnsIn(other)].some((each) => own.has(each));
+  const isOwn = usesAny(other, own);
   if (isOwn || isVolatile(other)) return undefined;
   const symbol = isLeft ? operator.symbol : COMMUTATORS[operator.symbol];
   const otherType = isLeft ? operator.rightType : operator.leftType;

@@ -17,6 +17,7 @@ import {
   rewriteScalar,
   someScalar,
   termCount,
+  usesAny,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
@@ -61,7 +62,7 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       return pushThroughProject(rel, conjuncts);
     case 'project set': {
       const made = new Set(rel.calls.map((call) => call.column.id));
-      const { yes, no } = split(conjuncts, (c) => !isVolatile(c) && !uses(c, made));
+      const { yes, no } = split(conjuncts, (c) => !isVolatile(c) && !usesAny(c, made));
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
     case 'join':
@@ -154,9 +155,7 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   const { yes, no } = split(conjuncts, (c) => {
     if (isVolatile(c) || (rel.isBarrier === true && !isLeakproof(substitute(c)))) return false;
     const blocked = hasSubquery(c) ? changed : fixed;
-    return (
-      ![...columnsIn(c)].some((id) => blocked.has(id)) && staysSmall(c, substitute(c), rel.items)
-    );
+    return !usesAny(c, blocked) && staysSmall(c, substitute(c), rel.items);
   });
   const { input, oneTime } = liftOneTimeFilter(push(rel.input, yes.map(substitute)));
   return filtered({ ...rel, input }, [...oneTime, ...no]);
@@ -206,22 +205,25 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
   const implied = impliedBy([...given, ...fromBelow], columns);
   // Implied conditions hold only for matched pairs. Those on left columns are left out, because they need not hold for
   // unmatched left rows.
-  const ofPairs = [...own, ...implied.filter((c) => !uses(c, left))];
+  const ofPairs = [...own, ...implied.filter((c) => !usesAny(c, left))];
   switch (rel.joinKind) {
     case 'inner': {
       const all = [...given, ...implied];
       const { yes: simple, no: above } = split(all, (c) => !isVolatile(c) && !mayWait(c));
-      const { yes: onLeft, no: rest } = split(simple, (c) => !uses(c, right));
-      const { yes: onRight, no: both } = split(rest, (c) => !uses(c, left));
+      const { yes: onLeft, no: rest } = split(simple, (c) => !usesAny(c, right));
+      const { yes: onRight, no: both } = split(rest, (c) => !usesAny(c, left));
       const ofLeft = both.flatMap((c) => impliedOneSidedOr(c, right));
       const ofRight = both.flatMap((c) => impliedOneSidedOr(c, left));
       return filtered(joined(rel, [...onLeft, ...ofLeft], [...onRight, ...ofRight], both), above);
     }
     case 'left': {
-      const { yes: onLeft, no: above } = split(conjuncts, (c) => !isVolatile(c) && !uses(c, right));
+      const { yes: onLeft, no: above } = split(
+        conjuncts,
+        (c) => !isVolatile(c) && !usesAny(c, right),
+      );
       const { yes: onRight, no: condition } = split(
         ofPairs,
-        (c) => !isVolatile(c) && !mayWait(c) && !uses(c, left),
+        (c) => !isVolatile(c) && !mayWait(c) && !usesAny(c, left),
       );
       return filtered(joined(rel, onLeft, onRight, condition), above);
     }
@@ -229,7 +231,7 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
     case 'anti': {
       const { yes: onRight, no: condition } = split(
         ofPairs,
-        (c) => !isVolatile(c) && !mayWait(c) && !uses(c, left),
+        (c) => !isVolatile(c) && !mayWait(c) && !usesAny(c, left),
       );
       // A correlated subquery stays above the join, so that it runs only for the rows that the join keeps.
       const { yes: above, no: onLeft } = split(conjuncts, hasCorrelatedSubquery);
@@ -251,7 +253,7 @@ function impliedOneSidedOr(conjunct: Scalar, others: ReadonlySet<ColumnId>): Sca
   if (conjunct.kind !== 'or') return [];
   const operands: Scalar[] = [];
   for (const operand of conjunct.operands) {
-    const own = conjunctsOf(operand).filter((c) => !isVolatile(c) && !uses(c, others));
+    const own = conjunctsOf(operand).filter((c) => !isVolatile(c) && !usesAny(c, others));
     if (own.length === 0) return [];
     operands.push(and(own));
   }
@@ -322,11 +324,6 @@ function rejectsNull(conjunct: Scalar, ids: ReadonlySet<ColumnId>): boolean {
     default:
       return false;
   }
-}
-
-function uses(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  for (const id of columnsIn(scalar)) if (ids.has(id)) return true;
-  return false;
 }
 
 function isWithin(used: ReadonlySet<ColumnId>, given: ReadonlySet<ColumnId>): boolean {

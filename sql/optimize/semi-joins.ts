@@ -17,6 +17,7 @@ import {
   mapScalars,
   mayWait,
   rewriteScalar,
+  usesAny,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
@@ -57,7 +58,7 @@ function unnestIntoSide(rel: JoinRel, side: 'left' | 'right'): Rel {
   let input = rel[side];
   const kept: Scalar[] = [];
   for (const conjunct of conjunctsOf(rel.condition)) {
-    const turned = uses(conjunct, others) ? undefined : semiJoin(input, conjunct);
+    const turned = usesAny(conjunct, others) ? undefined : semiJoin(input, conjunct);
     const between =
       turned !== undefined || hasKeys(rel)
         ? undefined
@@ -81,8 +82,10 @@ function unnestBetweenSides(
   const right =
     join?.joinKind === 'semi' && join.left === side ? deduplicatedRightSide(join) : undefined;
   if (join === undefined || right === undefined) return undefined;
-  const { yes: conditions, no: own } = split(conjunctsOf(join.condition), (c) => uses(c, others));
-  if (!own.some((c) => uses(c, outputIds(side)))) return undefined;
+  const { yes: conditions, no: own } = split(conjunctsOf(join.condition), (c) =>
+    usesAny(c, others),
+  );
+  if (!own.some((c) => usesAny(c, outputIds(side)))) return undefined;
   return { rel: { ...join, joinKind: 'inner', right, condition: and(own) }, conditions };
 }
 
@@ -111,7 +114,7 @@ function semiJoin(
   const subquery = isNegated ? conjunct.operand : conjunct;
   if (subquery.kind !== 'subquery' || isVolatile(subquery)) return undefined;
   // A subquery that is not correlated with `left` has the same result for all rows, so a join gains nothing.
-  if (!uses(subquery, outputIds(left))) return undefined;
+  if (!usesAny(subquery, outputIds(left))) return undefined;
   const outside = new Set([...outputIds(left), ...beside]);
   switch (subquery.mode) {
     case 'exists':
@@ -132,7 +135,7 @@ function join(
   const pulled = pullConditions(query, outside);
   if (pulled === undefined) return undefined;
   const given = outputIds(pulled.rel);
-  const isAbout = (c: Scalar): boolean => joinKind === 'anti' || uses(c, given) || isVolatile(c);
+  const isAbout = (c: Scalar): boolean => joinKind === 'anti' || usesAny(c, given) || isVolatile(c);
   // In a semi join, a condition on the left row alone is tested once before the join instead of once per match.
   const { yes: ties, no: ofLeft } = split(pulled.conditions, isAbout);
   const conditions = [...comparisons, ...ties];
@@ -198,13 +201,13 @@ function pullConditions(rel: Rel, outside: ReadonlySet<ColumnId>): Pulled | unde
   if (!isCorrelated(rel, outside)) return { rel, conditions: [] };
   switch (rel.kind) {
     case 'filter': {
-      const { yes, no } = split(conjunctsOf(rel.condition), (c) => uses(c, outside));
+      const { yes, no } = split(conjunctsOf(rel.condition), (c) => usesAny(c, outside));
       const inner = pullConditions(rel.input, outside);
       if (inner === undefined) return undefined;
       return { rel: filtered(inner.rel, no), conditions: [...yes, ...inner.conditions] };
     }
     case 'project': {
-      if (rel.items.some(({ expr }) => uses(expr, outside))) return undefined;
+      if (rel.items.some(({ expr }) => usesAny(expr, outside))) return undefined;
       const inner = pullConditions(rel.input, outside);
       if (inner === undefined) return undefined;
       return projected(rel, inner);
@@ -239,10 +242,5 @@ function passThrough(
 
 function isCorrelated(rel: Rel, outside: ReadonlySet<ColumnId>): boolean {
   for (const id of freeColumns(rel)) if (outside.has(id)) return true;
-  return false;
-}
-
-function uses(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  for (const id of columnsIn(scalar)) if (ids.has(id)) return true;
   return false;
 }

@@ -5,7 +5,7 @@
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { FilterRel, JoinRel, ProjectItem, Rel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
-import { columnsIn, hasSubquery, isVolatile, mapInputs } from '../algebra/walk.ts';
+import { columnsIn, hasSubquery, isVolatile, mapInputs, usesAny } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
@@ -34,9 +34,9 @@ export function deduplicatedRightSide({ right: input, condition }: JoinRel): Rel
   const on = conjuncts.flatMap((conjunct) => {
     if (!isEquality(conjunct) || !isHashable(conjunct) || isVolatile(conjunct)) return [];
     const { left, right } = conjunct;
-    const [own, other] = uses(left, given) ? [left, right] : [right, left];
+    const [own, other] = usesAny(left, given) ? [left, right] : [right, left];
     const isOwn = [...columnsIn(own)].every((id) => given.has(id));
-    return isOwn && !uses(other, given) ? [own] : [];
+    return isOwn && !usesAny(other, given) ? [own] : [];
   });
   return on.length > 0 && on.length === conjuncts.length
     ? { kind: 'distinct', input, on }
@@ -45,7 +45,9 @@ export function deduplicatedRightSide({ right: input, condition }: JoinRel): Rel
 
 export function hasKeys({ left, right, condition }: JoinRel): boolean {
   return conjunctsOf(condition).some((conjunct) => {
-    return isHashable(conjunct) && [left, right].every((side) => uses(conjunct, outputIds(side)));
+    return (
+      isHashable(conjunct) && [left, right].every((side) => usesAny(conjunct, outputIds(side)))
+    );
   });
 }
 
@@ -61,10 +63,11 @@ export function withSubqueryKey(rel: FilterRel | JoinRel, newId: () => ColumnId)
     const join = rel.kind === 'join' ? rel : lowestJoin(rel.input, columnsIn(conjunct));
     if (join === undefined || hasKeys(join)) continue;
     const [ofLeft, ofRight] = [outputIds(join.left), outputIds(join.right)];
-    const isTurned = uses(conjunct.left, ofRight);
+    const isTurned = usesAny(conjunct.left, ofRight);
     const operands = isTurned ? [conjunct.right, conjunct.left] : [conjunct.left, conjunct.right];
     const [a, b] = operands as [Scalar, Scalar];
-    if (!uses(a, ofLeft) || uses(a, ofRight) || !uses(b, ofRight) || uses(b, ofLeft)) continue;
+    if (!usesAny(a, ofLeft) || usesAny(a, ofRight) || !usesAny(b, ofRight) || usesAny(b, ofLeft))
+      continue;
     const [left, right] = [computed(join.left, a, newId), computed(join.right, b, newId)];
     const [first, second] = isTurned ? [right, left] : [left, right];
     const key = { ...conjunct, left: first.value, right: second.value };
@@ -104,8 +107,4 @@ function lowestJoin(rel: Rel, ids: ReadonlySet<ColumnId>): JoinRel | undefined {
   if (!has(rel.right)) return lowestJoin(rel.left, ids);
   if (has(rel.left)) return rel;
   return rel.joinKind === 'inner' ? lowestJoin(rel.right, ids) : undefined;
-}
-
-function uses(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  return [...columnsIn(scalar)].some((id) => ids.has(id));
 }

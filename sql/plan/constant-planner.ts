@@ -42,8 +42,8 @@ import {
   compileRow,
   contextIn,
   contextOf,
-  frameOf,
 } from '../compile/row-expressions.ts';
+import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import { columnNames } from '../parser/ast/column-names.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -53,7 +53,6 @@ import { hasTypeDefinition } from '../types/sql-type.ts';
 import { displayName, formatType } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { TableCheck } from './changes/change-writing.ts';
-import { NO_ROW } from '../compile/frame.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';

@@ -5,7 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { ScalarFrame } from '../compile/frame.ts';
-import { frameOf } from '../compile/row-expressions.ts';
+import { frameOf } from '../compile/frame.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Datum } from '../types/datum.ts';

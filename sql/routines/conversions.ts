@@ -4,8 +4,8 @@
  */
 import { must } from '../../src/base/assert.ts';
 import { tryCoerce } from '../binder/expressions/coerce.ts';
-import { NO_ROW } from '../compile/frame.ts';
-import { compileIn, contextOf, frameOf } from '../compile/row-expressions.ts';
+import { NO_ROW, frameOf } from '../compile/frame.ts';
+import { compileIn, contextOf } from '../compile/row-expressions.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { listArray } from '../types/arrays/array.ts';
 import type { CastContext } from '../types/casts/casts.ts';

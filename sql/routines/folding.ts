@@ -5,8 +5,8 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { BoundUserAggregate } from '../algebra/routine-call.ts';
 import type { Compiled } from '../compile/frame.ts';
-import { NO_ROW } from '../compile/frame.ts';
-import { compileIn, frameOf } from '../compile/row-expressions.ts';
+import { NO_ROW, frameOf } from '../compile/frame.ts';
+import { compileIn } from '../compile/row-expressions.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { RoutineHost } from './host.ts';
 

@@ -26,6 +26,7 @@ import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { and, or } from '../expressions/predicates.ts';
 import type { ScopeColumn } from '../scope.ts';
 import { Scope } from '../scope.ts';
+import { hasQuery } from '../../parser/ast/nodes.ts';
 
 /**
  * Placeholder guard of a scan whose policies have not been added yet. It rejects every row, and is recognized by object
@@ -144,11 +145,6 @@ function parsedOf(condition: PolicyCondition): Parsed {
     parsed.set(condition, (known = { expr, hasQuery: hasQuery(expr) }));
   }
   return known;
-}
-
-function hasQuery(node: unknown): boolean {
-  if (typeof node !== 'object' || node === null) return false;
-  return (node as { kind?: unknown }).kind === 'query' || Object.values(node).some(hasQuery);
 }
 
 /**

@@ -27,6 +27,8 @@ import { fieldNamed } from '../expressions/rows.ts';
 import { Scope } from '../scope.ts';
 import type { Variables } from '../variables.ts';
 import { signatureOf } from './routine-scalars.ts';
+import { hasQuery } from '../../parser/ast/nodes.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
 
 interface BodyStatement {
   readonly text: string;
@@ -51,18 +53,11 @@ export function statementsOf(routine: RoutineDescriptor): readonly BodyStatement
 /** Returns the statements of a SQL-standard body. Throws if one is not a query or a data-modifying statement. */
 export function dataStatementsOf(routine: RoutineDescriptor): readonly (Query | RowStatement)[] {
   return statementsOf(routine).map(({ parsed: { statement } }) => {
-    switch (statement.kind) {
-      case 'query':
-      case 'insert':
-      case 'update':
-      case 'delete':
-      case 'merge':
-        return statement;
-      default:
-        throw notSupported(
-          `${statement.kind.toUpperCase()} is not yet supported in unquoted SQL function body`,
-        );
-    }
+    const planned = plannedOf(statement);
+    if (planned !== undefined) return planned;
+    throw notSupported(
+      `${statement.kind.toUpperCase()} is not yet supported in unquoted SQL function body`,
+    );
   });
 }
 
@@ -77,11 +72,6 @@ export function onlyExpression(statement: Statement): Expr | undefined {
   if (!isBare || from.length + orderBy.length + locking.length > 0) return undefined;
   if (item?.kind !== 'select expr' || other !== undefined || hasQuery(item.expr)) return undefined;
   return item.expr.kind === 'field' && item.expr.name === undefined ? undefined : item.expr;
-}
-
-function hasQuery(node: unknown): boolean {
-  if (typeof node !== 'object' || node === null) return false;
-  return ('kind' in node && node.kind === 'query') || Object.values(node).some(hasQuery);
 }
 
 /** Returns the function's body with the arguments substituted, or undefined if the function must be called. */

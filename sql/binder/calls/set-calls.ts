@@ -9,7 +9,7 @@ import type { Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { scalarKey } from '../../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, hasSideEffects, isVolatile, someScalar } from '../../algebra/walk.ts';
+import { columnsIn, hasSideEffects, isVolatile, someScalar, usesAny } from '../../algebra/walk.ts';
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
 import { resolveSetFunction } from '../../functions/scalar-functions.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
@@ -135,7 +135,7 @@ export class SetCallCollector implements SetCalls {
     while (open.length > 0) {
       const waiting = new Set(open.map((call) => call.column.id));
       const hasArguments = ({ args }: SetCallRel): boolean =>
-        !args.some((arg) => uses(arg, waiting));
+        !args.some((arg) => usesAny(arg, waiting));
       const isLast = open.every(hasArguments);
       const isReady = (call: SetCallRel): boolean =>
         call.fn.isBeside === true ? isLast : hasArguments(call);
@@ -159,10 +159,6 @@ export class SetCallCollector implements SetCalls {
     }
     return this.#calls.filter(({ column }) => used.has(column.id) && !given.has(column.id));
   }
-}
-
-function uses(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  return [...columnsIn(scalar)].some((id) => ids.has(id));
 }
 
 export function bindSetCall(binder: ExprBinder, call: FunctionCall): Scalar {

@@ -25,29 +25,10 @@ import { chooseRoutine } from './routine-choice.ts';
 import { routineScalar } from './routine-scalars.ts';
 import { Scope } from '../scope.ts';
 import { prefersUserRoutine } from './system-overloads.ts';
+import { plainCall } from '../../parser/ast/nodes.ts';
 
 type Routines = readonly RoutineDescriptor[];
 export type ResolveAggregate = (types: readonly SqlType[]) => ResolvedAggregate;
-
-function plainCall(
-  schema: string | undefined,
-  name: string,
-  args: readonly Expr[],
-  position: number,
-): FunctionCall {
-  const flags = { isStar: false, isDistinct: false, isVariadic: false };
-  const clauses = { orderBy: [], withinGroup: [], filter: undefined, over: undefined };
-  return {
-    kind: 'function call',
-    schema,
-    name,
-    args,
-    argNames: [],
-    ...flags,
-    ...clauses,
-    position,
-  };
-}
 
 /**
  * Binds a call of the function behind an aggregate or operator, with arguments that are already bound. A view records a

@@ -15,6 +15,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import { languageTag } from '../../types/text/collation.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 /**
  * Collation derivations, from weakest to strongest. Two different explicit collations are an error. Two different
@@ -151,24 +152,17 @@ export function withCollationOf(
   return { ...type, collation: { oid, schema, name, locale } };
 }
 
-const ORDERS: ReadonlyMap<string, (order: number) => boolean> = new Map([
-  ['<', (order) => order < 0],
-  ['<=', (order) => order <= 0],
-  ['>', (order) => order > 0],
-  ['>=', (order) => order >= 0],
-]);
-
 /** Applies the operands' common collation to `<`, `<=`, `>` or `>=`. Other operators are returned unchanged. */
 export function collatedOperator(
   ctx: BindContext,
   operator: BinaryOperator,
   operands: readonly [Scalar, Scalar],
 ): { readonly operator: BinaryOperator; readonly operands: readonly [Scalar, Scalar] } {
-  const holds = ORDERS.get(operator.symbol);
-  const isComparison = holds !== undefined || ['=', '<>'].includes(operator.symbol);
+  const holds = COMPARISONS.get(operator.symbol);
+  const isEquality = operator.symbol === '=' || operator.symbol === '<>';
   const isOfTexts = isCollatable(operator.leftType) && isCollatable(operator.rightType);
-  const collation = isComparison && isOfTexts ? sharedCollation(ctx, operands) : undefined;
-  if (holds === undefined || collation === undefined) return { operator, operands };
+  const collation = holds !== undefined && isOfTexts ? sharedCollation(ctx, operands) : undefined;
+  if (holds === undefined || isEquality || collation === undefined) return { operator, operands };
   const [left, right] = operands;
   const compare = comparatorFor(orderedType(operator.leftType, collation));
   const impl = (a: Datum, b: Datum): boolean => holds(compare(a, b));

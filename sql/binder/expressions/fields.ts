@@ -3,7 +3,7 @@
  * expression is a call of function `a` on the row or value.
  */
 import type { Scalar } from '../../algebra/scalar.ts';
-import type { ColumnRef, Expr, FieldAccess, FunctionCall } from '../../parser/ast/ast.ts';
+import type { ColumnRef, Expr, FieldAccess } from '../../parser/ast/ast.ts';
 import { columnScalar } from '../bind-context.ts';
 import { tryFunctionOf } from '../calls/calls.ts';
 import type { ExprBinder } from './expr-binder.ts';
@@ -11,6 +11,7 @@ import { bindRoutineCall } from '../calls/routine-calls.ts';
 import { hasRoutineFor } from '../calls/routine-choice.ts';
 import { bindWholeRow, fieldNamed, missingField } from './rows.ts';
 import { startOf } from '../start-of.ts';
+import { plainCall } from '../../parser/ast/nodes.ts';
 
 export function bindColumnRef(binder: ExprBinder, ref: ColumnRef, written: Expr = ref): Scalar {
   const { ctx, scope } = binder;
@@ -65,21 +66,7 @@ function tryRoutineOf(
   { written, arg, scalar }: { written: Expr; arg: Expr; scalar: Scalar },
 ): Scalar | undefined {
   const { ctx } = binder;
-  const call: FunctionCall = {
-    kind: 'function call',
-    schema: undefined,
-    name,
-    args: [arg],
-    argNames: [],
-    isStar: false,
-    isDistinct: false,
-    isVariadic: false,
-    orderBy: [],
-    withinGroup: [],
-    filter: undefined,
-    over: undefined,
-    position: startOf(arg),
-  };
+  const call = plainCall(undefined, name, [arg], startOf(arg));
   const routines = ctx.catalog.routines?.(undefined, name) ?? [];
   if (!hasRoutineFor(ctx, routines, call, [scalar.type])) return undefined;
   ctx.notes?.resolvedAsCall(written, call);

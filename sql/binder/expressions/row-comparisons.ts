@@ -13,13 +13,12 @@ import type { BindContext } from '../bind-context.ts';
 import type { Placed } from './coerce.ts';
 import { bindOperator } from './expr-binder.ts';
 import { rowOf } from './rows.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 export interface FieldPair {
   readonly left: Placed;
   readonly right: Placed;
 }
-
-const SYMBOLS = new Set(['=', '<>', '<', '<=', '>', '>=']);
 
 export function fieldPairs(
   ctx: BindContext,
@@ -36,7 +35,7 @@ export function fieldPairs(
 }
 
 export function requireRowOperator(ctx: BindContext, symbol: string, position: number): void {
-  if (!SYMBOLS.has(symbol))
+  if (!COMPARISONS.has(symbol))
     throw ctx.refused(`operator ${symbol} is not supported in row comparisons`, position);
 }
 

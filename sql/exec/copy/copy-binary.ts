@@ -4,8 +4,7 @@
  * data.
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { SqlError, badCopyFormat } from '../../errors/sql-error.ts';
 import { binaryDecoderFor, binaryEncoderFor } from '../../types/binary-format.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
@@ -93,16 +92,17 @@ export class BinaryCopyInput implements CopyInput {
   #readHeader(): boolean {
     const unknown = 'COPY file signature not recognized';
     const known = this.#buffer.subarray(this.#start, Math.min(this.#end, FLAGS_AT));
-    if (!known.equals(SIGNATURE.subarray(0, known.length))) throw bad(unknown);
+    if (!known.equals(SIGNATURE.subarray(0, known.length))) throw badCopyFormat(unknown);
     if (!this.#hasOrEnds(FLAGS_AT, unknown)) return false;
     if (!this.#hasOrEnds(LENGTH_AT, 'invalid COPY file header (missing flags)')) return false;
     const flags = this.#buffer.readUInt32BE(FLAGS_AT);
-    if ((flags & HAS_OIDS) !== 0) throw bad('invalid COPY file header (WITH OIDS)');
-    if ((flags & CRITICAL) !== 0) throw bad('unrecognized critical flags in COPY file header');
+    if ((flags & HAS_OIDS) !== 0) throw badCopyFormat('invalid COPY file header (WITH OIDS)');
+    if ((flags & CRITICAL) !== 0)
+      throw badCopyFormat('unrecognized critical flags in COPY file header');
     const missing = 'invalid COPY file header (missing length)';
     if (!this.#hasOrEnds(HEADER_BYTES, missing)) return false;
     const extension = this.#buffer.readInt32BE(LENGTH_AT);
-    if (extension < 0) throw bad(missing);
+    if (extension < 0) throw badCopyFormat(missing);
     const end = HEADER_BYTES + extension;
     if (!this.#hasOrEnds(end, 'invalid COPY file header (wrong length)')) return false;
     this.#start += end;
@@ -124,7 +124,7 @@ export class BinaryCopyInput implements CopyInput {
       return undefined;
     }
     if (count !== columns.length) {
-      throw bad(`row field count is ${count}, expected ${columns.length}`);
+      throw badCopyFormat(`row field count is ${count}, expected ${columns.length}`);
     }
     const fields = this.#fields(columns);
     if (fields === undefined) {
@@ -149,7 +149,7 @@ export class BinaryCopyInput implements CopyInput {
       if (!this.#hasOrEnds(at + 4)) return undefined;
       const length = this.#buffer.readInt32BE(this.#start + at);
       at += 4;
-      if (length < -1) throw bad('invalid field size');
+      if (length < -1) throw badCopyFormat('invalid field size');
       if (length === -1) {
         places.push(undefined);
         continue;
@@ -165,7 +165,7 @@ export class BinaryCopyInput implements CopyInput {
   }
 
   #expectNothing(): void {
-    if (this.#start < this.#end) throw bad('received copy data after EOF marker');
+    if (this.#start < this.#end) throw badCopyFormat('received copy data after EOF marker');
   }
 
   /**
@@ -175,7 +175,7 @@ export class BinaryCopyInput implements CopyInput {
   #hasOrEnds(count: number, message = 'unexpected EOF in COPY data'): boolean {
     if (this.#end - this.#start >= count) return true;
     if (count > RECORD_BYTES_MAX) throw tooLong(false);
-    if (this.#isComplete) throw bad(message);
+    if (this.#isComplete) throw badCopyFormat(message);
     return false;
   }
 }
@@ -230,8 +230,4 @@ export class BinaryCopyWriter implements CopyOutput {
     this.#isBegun = true;
     return this.#out;
   }
-}
-
-function bad(message: string): SqlError {
-  return new SqlError(SQLSTATE.BAD_COPY_FILE_FORMAT, message);
 }

@@ -8,7 +8,7 @@
  *
  * Only the incomplete record is buffered, up to `RECORD_BYTES_MAX`.
  */
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, badCopyFormat } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { TextCopyFormat } from './copy-options.ts';
@@ -233,10 +233,10 @@ export class CopyLines {
     if (isReturnMissing || (c !== CR && c !== LF)) {
       if (this.#isCsv) return false;
       const isOther = isReturnMissing && this.#buffer[at + 2] === LF;
-      throw bad(isOther ? MARKER_OF_OTHER_STYLE : 'end-of-copy marker corrupt');
+      throw badCopyFormat(isOther ? MARKER_OF_OTHER_STYLE : 'end-of-copy marker corrupt');
     }
     const expected = this.#lineEnd === 'CR' ? CR : LF;
-    if (this.#lineEnd !== undefined && c !== expected) throw bad(MARKER_OF_OTHER_STYLE);
+    if (this.#lineEnd !== undefined && c !== expected) throw badCopyFormat(MARKER_OF_OTHER_STYLE);
     this.#isOver = true;
     return true;
   }
@@ -244,16 +244,18 @@ export class CopyLines {
   #unexpected(what: string, escape: string): SqlError {
     const alike = `All lines must have the same line ending. The first line ends with ${this.#lineEnd ?? ''}.`;
     return this.#isCsv
-      ? bad(`unquoted ${what} found in data`, `Use quoted CSV field to represent ${what}. ${alike}`)
-      : bad(`literal ${what} found in data`, `Use "${escape}" to represent ${what}. ${alike}`);
+      ? badCopyFormat(
+          `unquoted ${what} found in data`,
+          `Use quoted CSV field to represent ${what}. ${alike}`,
+        )
+      : badCopyFormat(
+          `literal ${what} found in data`,
+          `Use "${escape}" to represent ${what}. ${alike}`,
+        );
   }
 }
 
 const MARKER_OF_OTHER_STYLE = 'end-of-copy marker does not match previous newline style';
-
-function bad(message: string, hint?: string): SqlError {
-  return new SqlError(SQLSTATE.BAD_COPY_FILE_FORMAT, message, { hint });
-}
 
 export function tooLong(isQuoted: boolean): SqlError {
   return new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'a record of COPY data is too long', {

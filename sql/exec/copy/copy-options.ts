@@ -1,6 +1,6 @@
 /** Validates the options of COPY by PostgreSQL's rules and fills in their defaults. */
 import type { CopyOptions, Copy } from '../../parser/ast/ast-statement.ts';
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import { UTF8, encodingName, textEncoding } from '../../types/text/encoding.ts';
@@ -102,19 +102,21 @@ function checkDelimiter(delimiter: string, isCsv: boolean): void {
     throw notSupported('COPY delimiter must be a single one-byte character');
   }
   if (delimiter === '\n' || delimiter === '\r') {
-    throw invalid('COPY delimiter cannot be newline or carriage return');
+    throw invalidParameterValue('COPY delimiter cannot be newline or carriage return');
   }
   if (!isCsv && /[\\.a-z0-9]/.test(delimiter)) {
-    throw invalid(`COPY delimiter cannot be "${delimiter}"`);
+    throw invalidParameterValue(`COPY delimiter cannot be "${delimiter}"`);
   }
 }
 
 function checkNull(nullText: string, delimiter: string): void {
   if (/[\r\n]/.test(nullText)) {
-    throw invalid('COPY null representation cannot use newline or carriage return');
+    throw invalidParameterValue('COPY null representation cannot use newline or carriage return');
   }
   if (nullText.includes(delimiter)) {
-    throw invalid('COPY delimiter character must not appear in the NULL specification');
+    throw invalidParameterValue(
+      'COPY delimiter character must not appear in the NULL specification',
+    );
   }
 }
 
@@ -147,16 +149,13 @@ function checkCsvOnly(options: CopyOptions, isCsv: boolean, direction: Copy['dir
 function checkCsv(delimiter: string, nullText: string, quote: string, escape: string): void {
   if (!isOneByte(quote)) throw notSupported('COPY quote must be a single one-byte character');
   if (!isOneByte(escape)) throw notSupported('COPY escape must be a single one-byte character');
-  if (delimiter === quote) throw invalid('COPY delimiter and quote must be different');
+  if (delimiter === quote)
+    throw invalidParameterValue('COPY delimiter and quote must be different');
   if (nullText.includes(quote)) {
-    throw invalid('CSV quote character must not appear in the NULL specification');
+    throw invalidParameterValue('CSV quote character must not appear in the NULL specification');
   }
 }
 
 function isOneByte(text: string): boolean {
   return text.length === 1 && text.charCodeAt(0) < 128;
-}
-
-function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }

@@ -3,8 +3,7 @@
  * records whose fields are text or null. The caller converts the fields to their types. Records are parsed one at a
  * time, so that the first of several errors is reported.
  */
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { SqlError, badCopyFormat } from '../../errors/sql-error.ts';
 import { UTF8, decodeUtf8 } from '../../types/text/encoding.ts';
 import { CopyLines } from './copy-lines.ts';
 import type { TextCopyFormat } from './copy-options.ts';
@@ -107,7 +106,7 @@ export class CopyReader {
     const fields = this.#fieldsOf(text);
     const columns = this.#columns;
     if (fields.length !== columns.length) {
-      throw bad(
+      throw badCopyFormat(
         `wrong number of fields in header line: got ${fields.length}, ` +
           `expected ${columns.length}`,
       );
@@ -116,7 +115,7 @@ export class CopyReader {
       const field = fields[i] ?? null;
       if (field === expected) return;
       const got = field === null ? `null value ("${this.#format.null}")` : `"${field}"`;
-      throw bad(
+      throw badCopyFormat(
         `column name mismatch in header line field ${i + 1}: got ${got}, expected "${expected}"`,
       );
     });
@@ -204,7 +203,7 @@ export class CopyReader {
         wasQuoted = true;
       } else if (c === delimiter && !isQuoted) break;
     }
-    if (isQuoted) throw bad('unterminated CSV quoted field');
+    if (isQuoted) throw badCopyFormat('unterminated CSV quoted field');
     pieces.push(text.slice(start, at));
     return [pieces.join(''), wasQuoted, at + 1];
   }
@@ -274,8 +273,4 @@ function unescapeBytes(raw: string): string {
   }
   pieces.push(Buffer.from(raw.slice(last)));
   return decodeUtf8(Buffer.concat(pieces));
-}
-
-function bad(message: string): SqlError {
-  return new SqlError(SQLSTATE.BAD_COPY_FILE_FORMAT, message);
 }

@@ -3,8 +3,7 @@
  * type.
  */
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { SqlError, badCopyFormat } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import { isStringCategory } from '../../types/type-registry.ts';
 import { decodeText, textDecoderFor } from '../../types/text-format.ts';
@@ -87,12 +86,15 @@ export class TextCopyInput implements CopyInput {
     const { fields } = record;
     const { columns } = this.#source;
     if (fields.length > columns.length) {
-      throw this.#errors.ofRecord(bad('extra data after last expected column'), record);
+      throw this.#errors.ofRecord(badCopyFormat('extra data after last expected column'), record);
     }
     return columns.map((column, i) => {
       const field = fields[i];
       if (field === undefined) {
-        throw this.#errors.ofRecord(bad(`missing data for column "${column.name}"`), record);
+        throw this.#errors.ofRecord(
+          badCopyFormat(`missing data for column "${column.name}"`),
+          record,
+        );
       }
       if (field === null) return null;
       try {
@@ -103,8 +105,4 @@ export class TextCopyInput implements CopyInput {
       }
     });
   }
-}
-
-function bad(message: string): SqlError {
-  return new SqlError(SQLSTATE.BAD_COPY_FILE_FORMAT, message);
 }

@@ -11,6 +11,7 @@ import {
   DECIMAL_NAN,
   DECIMAL_ZERO,
   decimalOfBigint,
+  decimalOfInteger,
   divideDecimals,
   exactProduct,
   exactSum,
@@ -194,12 +195,8 @@ const DECIMAL_STATS: Transitions<DecimalStats, Decimal> = {
   },
 };
 
-function decimalCount(count: number): Decimal {
-  return decimalOfBigint(BigInt(count));
-}
-
 function average(sum: Decimal, count: number): Decimal | null {
-  return count === 0 ? null : divideDecimals(sum, decimalCount(count));
+  return count === 0 ? null : divideDecimals(sum, decimalOfInteger(count));
 }
 
 function defineSums(): void {
@@ -368,14 +365,14 @@ function floatVariance(state: FloatStats, spread: Spread): number | null {
 function decimalVariance(state: DecimalStats, spread: Spread): Decimal | null {
   const divisor = spread === 'pop' ? state.count : state.count - 1;
   if (divisor <= 0) return null;
-  const n = decimalCount(state.count);
+  const n = decimalOfInteger(state.count);
   const numerator = exactSum(
     exactProduct(n, state.squares),
     negateDecimal(exactProduct(state.sum, state.sum)),
   );
   if (numerator.kind !== 'finite') return DECIMAL_NAN;
   if (signOf(numerator) <= 0) return DECIMAL_ZERO;
-  return divideDecimals(numerator, multiplyDecimals(n, decimalCount(divisor)));
+  return divideDecimals(numerator, multiplyDecimals(n, decimalOfInteger(divisor)));
 }
 
 function defineVariances(): void {

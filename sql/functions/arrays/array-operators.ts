@@ -6,6 +6,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { concatenate, withElement } from './array-concatenation.ts';
 import type { InfixOperator } from '../operators/operator-entry.ts';
 import { typedInfix } from '../operators/operator-entry.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 type OfArray = (left: ArrayValue, right: ArrayValue) => boolean;
 
@@ -32,12 +33,7 @@ function hasElements(element: SqlType, quantifier: 'every' | 'some'): OfArray {
 }
 
 export const ARRAY_OPERATORS: readonly InfixOperator[] = [
-  comparison('=', (order) => order === 0),
-  comparison('<>', (order) => order !== 0),
-  comparison('<', (order) => order < 0),
-  comparison('<=', (order) => order <= 0),
-  comparison('>', (order) => order > 0),
-  comparison('>=', (order) => order >= 0),
+  ...Array.from(COMPARISONS, ([symbol, holds]) => comparison(symbol, holds)),
   containment('@>', (element) => hasElements(element, 'every')),
   containment('<@', (element) => {
     const contains = hasElements(element, 'every');

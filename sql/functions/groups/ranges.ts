@@ -27,6 +27,7 @@ import { typedInfix } from '../operators/operator-entry.ts';
 import type { ResultOf } from '../signature.ts';
 import { variadic } from '../signature.ts';
 import { aggregate, folding } from '../aggregates/aggregate-steps.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 type Spans = readonly Span[];
 type OfTwo<T> = (order: BoundOrder, a: Spans, b: Spans) => T;
@@ -55,15 +56,6 @@ const TESTS: Readonly<Record<string, OfTwo<boolean>>> = {
   '-|-': ofHulls(
     (order, a, b) => order.touches(a.upper, b.lower) || order.touches(b.upper, a.lower),
   ),
-};
-
-const COMPARISONS: Readonly<Record<string, (order: number) => boolean>> = {
-  '=': (order) => order === 0,
-  '<>': (order) => order !== 0,
-  '<': (order) => order < 0,
-  '<=': (order) => order <= 0,
-  '>': (order) => order > 0,
-  '>=': (order) => order >= 0,
 };
 
 function testFor(
@@ -103,7 +95,7 @@ const intersecting = combining('intersection', intersection);
 function operatorsOf(kind: (typeof KINDS)[number]): InfixOperator[] {
   const types = [kind, kind, kind] as const;
   return [
-    ...Object.entries(COMPARISONS).map(([symbol, holds]) =>
+    ...Array.from(COMPARISONS, ([symbol, holds]) =>
       typedInfix(symbol, [kind, kind, BOOL], (type) => {
         const compare = comparatorFor(type);
         return (a, b) => holds(compare(a, b));

@@ -1,6 +1,6 @@
 /** Functions that build json and jsonb from other SQL values. */
 import { must } from '../../../src/base/assert.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue, Datum, Value } from '../../types/datum.ts';
 import type { JsonbEntry } from '../../types/json/jsonb-writer.ts';
@@ -51,10 +51,6 @@ function variadicOverloads<T extends Value>(
   ];
 }
 
-function invalid(message: string, hint?: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, { hint });
-}
-
 /** Returns the key and value converters for arguments that alternate between keys and values. */
 function pairsOf<T>(
   name: string,
@@ -62,10 +58,9 @@ function pairsOf<T>(
   toValue: (type: SqlType) => T,
 ): readonly { readonly key: ReturnType<typeof toKeyFor>; readonly value: T }[] {
   if (types.length % 2 !== 0) {
-    throw invalid(
-      'argument list must have even number of elements',
-      `The arguments of ${name}() must consist of alternating keys and values.`,
-    );
+    throw invalidParameterValue('argument list must have even number of elements', {
+      hint: `The arguments of ${name}() must consist of alternating keys and values.`,
+    });
   }
   return Array.from({ length: types.length / 2 }, (_, i) => {
     return { key: toKeyFor(must(types[i * 2])), value: toValue(must(types[i * 2 + 1])) };
@@ -89,7 +84,9 @@ const buildObject = lazily((types) => {
     const members = pairs.map(({ key, value }, i) => {
       const name = args[i * 2] ?? null;
       if (name === null) {
-        throw invalid(`argument ${i * 2 + 1} cannot be null`, 'Object keys should be text.');
+        throw invalidParameterValue(`argument ${i * 2 + 1} cannot be null`, {
+          hint: 'Object keys should be text.',
+        });
       }
       return `${JSON.stringify(key(name, ctx))} : ${value(args[i * 2 + 1] ?? null, ctx)}`;
     });
@@ -102,7 +99,7 @@ const buildObjectb = lazily((types) => {
   return (args, ctx) => {
     const entries = pairs.map(({ key, value }, i): JsonbEntry => {
       const name = args[i * 2] ?? null;
-      if (name === null) throw invalid(`argument ${i * 2 + 1}: key must not be null`);
+      if (name === null) throw invalidParameterValue(`argument ${i * 2 + 1}: key must not be null`);
       return [key(name, ctx), value(args[i * 2 + 1] ?? null, ctx)];
     });
     return JsonbWriter.make((out) => out.object(entries));

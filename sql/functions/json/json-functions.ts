@@ -2,7 +2,7 @@
  * Functions that inspect or modify json and jsonb values. Functions that build JSON from other values are in
  * json-build.ts.
  */
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import { jsonReaderFor } from '../../types/json/json-value.ts';
@@ -32,16 +32,14 @@ function typeNameOf({ kind }: JsonValue): string {
 
 function lengthOf({ kind, count }: JsonValue): number {
   if (kind === 'array') return count;
-  throw invalid(`cannot get array length of a ${kind === 'object' ? 'non-array' : 'scalar'}`);
+  throw invalidParameterValue(
+    `cannot get array length of a ${kind === 'object' ? 'non-array' : 'scalar'}`,
+  );
 }
 
 /** Returns the name that error messages use for the value's kind. */
 export function kindNameOf({ kind }: JsonValue): 'array' | 'object' | 'scalar' {
   return kind === 'array' || kind === 'object' ? kind : 'scalar';
-}
-
-export function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }
 
 /** Implements `json_strip_nulls`, which removes object fields whose value is null, at every depth. */
@@ -125,7 +123,7 @@ function setLax(
           'or ensure that an SQL NULL is not passed.',
       });
     default:
-      throw invalid(
+      throw invalidParameterValue(
         'null_value_treatment must be "delete_key", "return_target", "use_json_null", or "raise_exception"',
       );
   }

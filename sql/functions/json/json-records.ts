@@ -3,7 +3,7 @@
  * columns come from a column definition list or from a base row. Keys that match no column are ignored. A column
  * without a key keeps its value in the base row.
  */
-import { notSupported, SqlError } from '../../errors/sql-error.ts';
+import { notSupported, SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { countElements, listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
@@ -20,7 +20,7 @@ import {
 } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
-import { invalid, kindNameOf } from './json-functions.ts';
+import { kindNameOf } from './json-functions.ts';
 import { countNodes } from './step-counter.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { recordSetEntry } from '../function-entry.ts';
@@ -133,7 +133,9 @@ function rowReader(type: SqlType): ReadRow {
 function mustBeObject(value: JsonValue): JsonValue {
   const kind = kindNameOf(value);
   if (kind === 'object') return value;
-  throw invalid(`cannot call populate_composite on ${kind === 'array' ? 'an array' : 'a scalar'}`);
+  throw invalidParameterValue(
+    `cannot call populate_composite on ${kind === 'array' ? 'an array' : 'a scalar'}`,
+  );
 }
 
 function withoutDefinitions(name: string): never {
@@ -164,11 +166,13 @@ function recordsOf(type: SqlType): readonly SetEntry[] {
       const kind = kindNameOf(array);
       if (kind !== 'array') {
         const plain = kind === 'object' ? 'an object' : 'a scalar';
-        throw invalid(`cannot call ${name} on ${type === JSONB ? 'a non-array' : plain}`);
+        throw invalidParameterValue(
+          `cannot call ${name} on ${type === JSONB ? 'a non-array' : plain}`,
+        );
       }
       for (const element of array.elements()) {
         if (element.kind !== 'object') {
-          throw invalid(`argument of ${name} must be an array of objects`);
+          throw invalidParameterValue(`argument of ${name} must be an array of objects`);
         }
         yield toRow(element, ctx, base);
       }

@@ -5,9 +5,10 @@ import { jsonReaderFor } from '../../types/json/json-value.ts';
 import type { JsonValue } from '../../types/json/json-document.ts';
 import { JSONB, JSON_TYPE, TEXT, recordOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { invalid, kindNameOf } from './json-functions.ts';
+import { kindNameOf } from './json-functions.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { setEntry } from '../function-entry.ts';
+import { invalidParameterValue } from '../../errors/sql-error.ts';
 
 /**
  * Returns the elements of an array. As in PostgreSQL, the error for a non-array is worded differently for json and
@@ -16,7 +17,7 @@ import { setEntry } from '../function-entry.ts';
 function elementsOf(name: string, type: SqlType, value: JsonValue): Iterable<JsonValue> {
   const kind = kindNameOf(value);
   if (kind === 'array') return value.elements();
-  throw invalid(
+  throw invalidParameterValue(
     type === JSONB
       ? `cannot extract elements from ${kind === 'object' ? 'an object' : 'a scalar'}`
       : `cannot call ${name} on a ${kind === 'object' ? 'non-array' : 'scalar'}`,
@@ -30,15 +31,17 @@ function entriesOf(
 ): Iterable<readonly [string, JsonValue]> {
   const kind = kindNameOf(value);
   if (kind === 'object') return value.entries();
-  if (type === JSONB) throw invalid(`cannot call ${name} on a non-object`);
+  if (type === JSONB) throw invalidParameterValue(`cannot call ${name} on a non-object`);
   const what = kind === 'array' ? 'an array as an object' : 'a scalar';
-  throw invalid(`cannot deconstruct ${what}`);
+  throw invalidParameterValue(`cannot deconstruct ${what}`);
 }
 
 function* namesOf(name: string, value: JsonValue): Iterable<string> {
   const kind = kindNameOf(value);
   if (kind !== 'object') {
-    throw invalid(`cannot call ${name} on ${kind === 'array' ? 'an array' : 'a scalar'}`);
+    throw invalidParameterValue(
+      `cannot call ${name} on ${kind === 'array' ? 'an array' : 'a scalar'}`,
+    );
   }
   for (const [key] of value.entries()) yield key;
 }

@@ -2,8 +2,7 @@
  * The jsonb operators `||` and `-`, which add or remove top-level members. The other members are copied without
  * decoding.
  */
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { invalidParameterValue } from '../../errors/sql-error.ts';
 import type { JsonbNode } from '../../types/json/jsonb-node.ts';
 import type { JsonbEntry, WriteJsonb } from '../../types/json/jsonb-writer.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
@@ -55,15 +54,12 @@ export function withoutKeys(node: JsonbNode, keys: readonly (string | null)[]): 
 
 export function withoutIndex(node: JsonbNode, place: number): Uint8Array {
   refuseScalar(node);
-  if (node.kind === 'object') throw invalid('cannot delete from object using integer index');
+  if (node.kind === 'object')
+    throw invalidParameterValue('cannot delete from object using integer index');
   const at = place < 0 ? place + node.count : place;
   return JsonbWriter.make((out) => out.array(elementsOf(node).filter((_each, i) => i !== at)));
 }
 
 function refuseScalar(node: JsonbNode): void {
-  if (!node.isContainer) throw invalid('cannot delete from scalar');
-}
-
-function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+  if (!node.isContainer) throw invalidParameterValue('cannot delete from scalar');
 }

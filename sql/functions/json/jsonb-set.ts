@@ -3,7 +3,7 @@
  * for paths that do not exist, follows section 9.16 of PostgreSQL's manual.
  */
 import { must } from '../../../src/base/assert.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MAX_ELEMENTS } from '../../types/arrays/array.ts';
 import type { JsonbNode } from '../../types/json/jsonb-node.ts';
@@ -21,7 +21,7 @@ import { copyOf, elementsOf, entriesOf } from './jsonb-change.ts';
 type Change = 'delete' | 'replace' | 'set' | 'assign' | 'before' | 'after';
 
 export function deletePath(node: JsonbNode, path: readonly PathStep[]): Uint8Array {
-  if (!node.isContainer) throw invalid('cannot delete path in scalar');
+  if (!node.isContainer) throw invalidParameterValue('cannot delete path in scalar');
   return changed(node, { path, change: 'delete', value: writeNull });
 }
 
@@ -31,7 +31,7 @@ export function setPath(
   value: JsonbNode,
   change: 'replace' | 'set' | 'before' | 'after',
 ): Uint8Array {
-  if (!node.isContainer) throw invalid('cannot set path in scalar');
+  if (!node.isContainer) throw invalidParameterValue('cannot set path in scalar');
   return changed(node, { path, change, value: copyOf(value) });
 }
 
@@ -81,7 +81,7 @@ class Assignment {
     if (node.kind === 'array') return this.#inArray(node, level, step);
     if (this.#change !== 'assign') return copyOf(node);
     const detail = 'The path assumes key is a composite object, but it is a scalar value.';
-    throw invalid('cannot replace existing key', { detail });
+    throw invalidParameterValue('cannot replace existing key', { detail });
   }
 
   /** Wraps the new value in new arrays and objects, one for each path step from `level` onward. */
@@ -110,7 +110,7 @@ class Assignment {
     else if (this.#change === 'delete') entries.splice(place, 1);
     else if (this.#change === 'before' || this.#change === 'after') {
       const hint = 'Try using the function jsonb_set to replace key value.';
-      throw invalid('cannot replace existing key', { hint });
+      throw invalidParameterValue('cannot replace existing key', { hint });
     } else entries[place] = [key, this.#value];
     return (out) => out.object(entries);
   }
@@ -129,7 +129,9 @@ class Assignment {
     }
     const place = wanted < 0 ? wanted + count : wanted;
     if (place < 0 && this.#change === 'assign') {
-      throw invalid(`path element at position ${level + 1} is out of range: ${wanted}`);
+      throw invalidParameterValue(
+        `path element at position ${level + 1} is out of range: ${wanted}`,
+      );
     }
     const elements = elementsOf(node);
     const isLast = this.#isLast(level);
@@ -166,8 +168,4 @@ function nulls(count: number): readonly WriteJsonb[] {
     SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
     `number of jsonb array elements exceeds the maximum allowed (${MAX_ELEMENTS})`,
   );
-}
-
-function invalid(message: string, more: { detail?: string; hint?: string } = {}): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, more);
 }

@@ -8,6 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import {
+  DECIMAL_ZERO,
   absDecimal,
   addDecimals,
   ceilDecimal,
@@ -439,7 +440,7 @@ export class PathEvaluator {
         const message = `operand of unary jsonpath operator ${sign} is not a numeric value`;
         throw this.#fail(SQLSTATE.SQL_JSON_NUMBER_NOT_FOUND, message);
       }
-      yield sign === '+' ? each : numberNode(subtractDecimals(ZERO, each.decimal));
+      yield sign === '+' ? each : numberNode(subtractDecimals(DECIMAL_ZERO, each.decimal));
     }
   }
 
@@ -559,7 +560,6 @@ export class PathEvaluator {
 
 /** Number of `.keyvalue()` object ids reserved for each document. */
 const DOCUMENT_IDS = 10_000_000_000;
-const ZERO: Decimal = { kind: 'finite', unscaled: 0n, scale: 0 };
 const WANTS_ELEMENT = new Set<JsonPathItem['kind']>(['key', '*', 'filter', 'method']);
 const KEEPS_ARRAY = new Set<JsonPathMethod | undefined>(['type', 'size']);
 const ROUNDINGS = { abs: absDecimal, floor: floorDecimal, ceiling: ceilDecimal };

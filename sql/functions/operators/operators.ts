@@ -17,6 +17,7 @@ import { chooseOverload } from '../resolve-overload.ts';
 import { isUnsupportedGeometryOperator } from '../groups/geometry.ts';
 import { isSameShape } from '../../types/records/mixed-records.ts';
 import type { InfixOperator } from './operator-entry.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 const MAX_CACHED = 4096;
 const binaryCache = new Map<string, BinaryOperator>();
@@ -72,7 +73,7 @@ export function isPlainComparison(operator: BinaryOperator): boolean {
   return (
     operator.resultType.oid === BOOL.oid &&
     isSameShape(operator.leftType, operator.rightType) &&
-    ['=', '<>', '<', '<=', '>', '>='].includes(operator.symbol)
+    COMPARISONS.has(operator.symbol)
   );
 }
 

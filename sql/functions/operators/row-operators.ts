@@ -19,15 +19,7 @@ import { encodeBinary } from '../../types/binary-format.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { isSameShape, unmixed } from '../../types/records/mixed-records.ts';
-
-const COMPARISONS: ReadonlyMap<string, (order: number) => boolean> = new Map([
-  ['=', (order) => order === 0],
-  ['<>', (order) => order !== 0],
-  ['<', (order) => order < 0],
-  ['<=', (order) => order <= 0],
-  ['>', (order) => order > 0],
-  ['>=', (order) => order >= 0],
-]);
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 /** Resolves a comparison operator for two row types. Returns undefined if `symbol` is not a comparison. */
 export function compareRows(

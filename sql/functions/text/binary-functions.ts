@@ -8,11 +8,7 @@ import { checkInt4 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { optional } from '../signature.ts';
-
-function bufferOf(value: Uint8Array): Buffer {
-  const { buffer, byteOffset, byteLength } = value;
-  return Buffer.from(buffer, byteOffset, byteLength);
-}
+import { asBuffer } from '../../../src/base/bytes.ts';
 
 /** Returns `place` as a number, or throws 2202E if it is not between 0 and `count - 1`. */
 function placeIn(count: number, place: number | bigint): number {
@@ -47,31 +43,31 @@ function overlay(bytes: Buffer, part: Buffer, start: number, length = part.lengt
 
 export const BINARY_FUNCTIONS: readonly FunctionEntry[] = [
   entry('get_byte', [BYTEA, INT4], INT4, (value, place) => {
-    const bytes = bufferOf(value);
+    const bytes = asBuffer(value);
     return bytes[placeIn(bytes.length, place)] ?? 0;
   }),
   entry('set_byte', [BYTEA, INT4, INT4], BYTEA, (value, place, byte) => {
-    const bytes = bufferOf(value);
+    const bytes = asBuffer(value);
     return changed(bytes, placeIn(bytes.length, place), () => byte);
   }),
   entry('get_bit', [BYTEA, INT8], INT4, (value, place) => {
-    const bytes = bufferOf(value);
+    const bytes = asBuffer(value);
     const at = placeIn(bytes.length * 8, place);
     return ((bytes[at >> 3] ?? 0) >> (at & 7)) & 1;
   }),
   entry('set_bit', [BYTEA, INT8, INT4], BYTEA, (value, place, bit) => {
-    const bytes = bufferOf(value);
+    const bytes = asBuffer(value);
     return setBit(bytes, placeIn(bytes.length * 8, place), bit);
   }),
-  entry('bit_count', [BYTEA], INT8, (value) => bitCount(bufferOf(value))),
+  entry('bit_count', [BYTEA], INT8, (value) => bitCount(asBuffer(value))),
   entry(
     'position',
     [BYTEA, BYTEA],
     INT4,
-    (whole, part) => bufferOf(whole).indexOf(bufferOf(part)) + 1,
+    (whole, part) => asBuffer(whole).indexOf(asBuffer(part)) + 1,
   ),
   entry('overlay', [BYTEA, BYTEA, INT4, optional(INT4)], BYTEA, (value, part, start, length) =>
-    overlay(bufferOf(value), bufferOf(part), start, length),
+    overlay(asBuffer(value), asBuffer(part), start, length),
   ),
   ...Object.entries({ sha224, sha256, sha384, sha512 }).map(([name, hash]) =>
     entry(name, [BYTEA], BYTEA, (value) => Buffer.from(hash(value))),

@@ -17,18 +17,11 @@ import { TEXT_ARRAY, firstGroups } from './text-lists.ts';
 import type { InfixOperator } from '../operators/operator-entry.ts';
 import { infix } from '../operators/operator-entry.ts';
 import { optional } from '../signature.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 type Test = (a: string, b: string) => boolean;
 
 const compare = comparatorFor(CITEXT);
-const COMPARISONS: readonly (readonly [string, Test])[] = [
-  ['=', (a, b) => compare(a, b) === 0],
-  ['<>', (a, b) => compare(a, b) !== 0],
-  ['<', (a, b) => compare(a, b) < 0],
-  ['<=', (a, b) => compare(a, b) <= 0],
-  ['>', (a, b) => compare(a, b) > 0],
-  ['>=', (a, b) => compare(a, b) >= 0],
-];
 const isLike: Test = (value, pattern) => matchesLike(value, pattern, true);
 const isMatch: Test = (value, pattern) => regexOf(pattern, 'i').test(value);
 const PATTERNS: readonly (readonly [string, Test])[] = [
@@ -47,7 +40,10 @@ function operator([symbol, test]: readonly [string, Test], right: SqlType<string
 }
 
 export const CITEXT_OPERATORS: readonly InfixOperator[] = [
-  ...[...COMPARISONS, ...PATTERNS].map((each) => operator(each, CITEXT)),
+  ...Array.from(COMPARISONS, ([symbol, holds]) =>
+    operator([symbol, (a, b) => holds(compare(a, b))], CITEXT),
+  ),
+  ...PATTERNS.map((each) => operator(each, CITEXT)),
   ...PATTERNS.map((each) => operator(each, TEXT)),
 ];
 

@@ -9,6 +9,7 @@ import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
 import type { Implementation, ParameterList, ResultOf } from '../signature.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { asBuffer } from '../../../src/base/bytes.ts';
 
 /** Encoding names, indexed by their id in PostgreSQL. */
 const ENCODINGS_BY_ID = (
@@ -27,11 +28,6 @@ function encodingOf(text: string, role: 'source ' | 'destination ' | ''): TextEn
   const encoding = textEncoding(name);
   if (encoding === undefined) throw notSupported(`encoding "${name}" is not supported`);
   return encoding;
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  const { buffer, byteOffset, byteLength } = bytes;
-  return Buffer.from(buffer, byteOffset, byteLength);
 }
 
 function decoded(bytes: Buffer, encoding: TextEncoding): string {
@@ -87,13 +83,13 @@ function stable<const A extends ParameterList, R extends SqlType>(
 export const ENCODING_FUNCTIONS: readonly FunctionEntry[] = [
   stable('convert_to', [TEXT, NAME], BYTEA, (text, name) => encoded(text, name)),
   stable('convert_from', [BYTEA, NAME], TEXT, (bytes, name) =>
-    decoded(bufferOf(bytes), encodingOf(name, 'source ')),
+    decoded(asBuffer(bytes), encodingOf(name, 'source ')),
   ),
   stable('convert', [BYTEA, NAME, NAME], BYTEA, (bytes, from, to) =>
-    converted(bufferOf(bytes), encodingOf(from, 'source '), encodingOf(to, 'destination ')),
+    converted(asBuffer(bytes), encodingOf(from, 'source '), encodingOf(to, 'destination ')),
   ),
   stable('length', [BYTEA, NAME], INT4, (bytes, name) =>
-    lengthIn(bufferOf(bytes), encodingOf(name, '')),
+    lengthIn(asBuffer(bytes), encodingOf(name, '')),
   ),
   stable('pg_client_encoding', [], NAME, (ctx) => ctx.setting('client_encoding') ?? 'UTF8'),
   stable('getdatabaseencoding', [], NAME, () => 'UTF8'),

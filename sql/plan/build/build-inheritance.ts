@@ -9,7 +9,7 @@ import { wait } from '../../../src/base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, hasSideEffects, isLeakproof, someScalar } from '../../algebra/walk.ts';
+import { columnsIn, hasSideEffects, isLeakproof, someScalar, usesAny } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
@@ -69,8 +69,7 @@ export function buildInheritanceScan(
   // Conditions with correlated subqueries are evaluated once, above all tables. If the row security guard has such a
   // condition, all conditions that are not leakproof move up too and run after it.
   const own = outputIds(scan);
-  const isOfRow = (part: Scalar): boolean =>
-    part.kind === 'subquery' && [...columnsIn(part)].some((id) => own.has(id));
+  const isOfRow = (part: Scalar): boolean => part.kind === 'subquery' && usesAny(part, own);
   const guard = split(conjunctsOf(scan.guard), (each) => someScalar(each, isOfRow));
   const rest = split(conjuncts, (each) => {
     return someScalar(each, isOfRow) || (guard.yes.length > 0 && !isLeakproof(each));

@@ -1,7 +1,7 @@
 /** Finds the equi-join keys in join conditions, and compiles their hash keys. */
 import { must } from '../../../src/base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, mayWait } from '../../algebra/walk.ts';
+import { mayWait, usesAny } from '../../algebra/walk.ts';
 import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
 import type { RowKey } from '../../exec/row-keys.ts';
 import { rowKeyFor, valueKeyFor } from '../../exec/row-keys.ts';
@@ -31,8 +31,7 @@ export function equiKey(
   const { left, right } = conjunct;
   const type = keyType(left.type, right.type);
   if (type === undefined) return undefined;
-  const uses = (scalar: Scalar, side: ReadonlySet<ColumnId>): boolean =>
-    [...columnsIn(scalar)].some((id) => side.has(id));
+  const uses = (scalar: Scalar, side: ReadonlySet<ColumnId>): boolean => usesAny(scalar, side);
   if (uses(left, ids.left) && !uses(left, ids.right) && uses(right, ids.right)) {
     if (!uses(right, ids.left)) return { left, right, type };
   }

@@ -17,6 +17,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { elementOf } from '../../types/sql-type.ts';
 import { keyType } from './equi-keys.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
+import { COMPARISONS } from '../../types/comparisons.ts';
 
 export interface OuterEquality {
   readonly inner: Scalar;
@@ -117,8 +118,6 @@ function outerEqualityBetween(
   const type = keyType(inner.type, kind === 'element' ? elementOf(outer.type) : outer.type);
   return type && { inner, outer, type, kind };
 }
-
-const COMPARISONS = new Set(['=', '<>', '<', '<=', '>', '>=']);
 
 /** Returns true if the expression cannot fail because it only compares and tests columns, constants and parameters. */
 export function cannotFail(scalar: Scalar): boolean {

@@ -10,7 +10,7 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import { indexOfKey, partitionMapOf } from '../../catalog/partitions/partition-map.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
-import { frameOf } from '../../compile/row-expressions.ts';
+import { frameOf } from '../../compile/frame.ts';
 import { isBounded, pathByIndex } from '../../optimize/access-path.ts';
 import { compileAccess } from '../scans/compile-access.ts';
 

@@ -15,7 +15,7 @@ import type { FilterDecoder, RowMatcher } from '../../../src/base/kv/read-filter
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { RowEnv } from '../../compile/row-env.ts';
-import { frameOf } from '../../compile/row-expressions.ts';
+import { frameOf } from '../../compile/frame.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import { compareKeys } from '../../exec/key-order.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';

@@ -26,6 +26,7 @@ import {
   decimalOfBigint,
   DECIMAL_INFINITY,
   DECIMAL_MINUS_INFINITY,
+  decimalOfInteger,
 } from '../numeric/decimal.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { DATETIME_WORDS, wordKey } from './datetime-tokens.ts';
@@ -66,7 +67,7 @@ export function extractFromTimestamp(
   const clock = extractClock(field, time);
   if (clock !== undefined) return clock;
   const dated = extractDateField(field, days);
-  if (dated !== undefined) return whole(dated);
+  if (dated !== undefined) return decimalOfInteger(dated);
   switch (field) {
     case 'epoch': {
       const utc = micros - BigInt(offset ?? 0) * MICROS_PER_SECOND;
@@ -74,12 +75,12 @@ export function extractFromTimestamp(
     }
     case 'julian': {
       const part = divideDecimals(decimalOfBigint(time), decimalOfBigint(MICROS_PER_DAY));
-      return addDecimals(whole(days + 2451545), part);
+      return addDecimals(decimalOfInteger(days + 2451545), part);
     }
     case 'timezone':
     case 'timezone_hour':
     case 'timezone_minute':
-      if (offset !== undefined) return whole(zoneField(field, offset));
+      if (offset !== undefined) return decimalOfInteger(zoneField(field, offset));
       throw notSupportedField(text, typeName);
     case 'other':
       throw notSupportedField(text, typeName);
@@ -104,10 +105,10 @@ export function extractFromDate(text: string, days: number): Decimal | null {
     throw notSupportedField(text, 'date');
   }
   if (!Number.isFinite(days)) return extractInfinite(field, text, days > 0, 'date');
-  if (field === 'epoch') return whole((days + UNIX_EPOCH_DAYS) * 86400);
-  if (field === 'julian') return whole(days + 2451545);
+  if (field === 'epoch') return decimalOfInteger((days + UNIX_EPOCH_DAYS) * 86400);
+  if (field === 'julian') return decimalOfInteger(days + 2451545);
   const value = extractDateField(field, days);
-  if (value !== undefined) return whole(value);
+  if (value !== undefined) return decimalOfInteger(value);
   throw unknownField(text, 'date');
 }
 
@@ -116,7 +117,8 @@ export function extractFromTime(text: string, micros: bigint, offset?: number): 
   const field = fieldName(text);
   const typeName = offset === undefined ? 'time without time zone' : 'time with time zone';
   if (field === 'epoch') return makeDecimal(micros - BigInt(offset ?? 0) * MICROS_PER_SECOND, 6);
-  if (offset !== undefined && field.startsWith('timezone')) return whole(zoneField(field, offset));
+  if (offset !== undefined && field.startsWith('timezone'))
+    return decimalOfInteger(zoneField(field, offset));
   const value = extractClock(field, micros);
   if (value !== undefined) return value;
   const isOfDate = extractDateField(field, 0) !== undefined || field === 'julian';
@@ -133,19 +135,19 @@ export function extractFromInterval(text: string, value: Interval): Decimal {
     case 'hour':
       return decimalOfBigint(value.micros / MICROS_PER_HOUR);
     case 'day':
-      return whole(value.days);
+      return decimalOfInteger(value.days);
     case 'month':
-      return whole(value.months % 12);
+      return decimalOfInteger(value.months % 12);
     case 'quarter':
-      return whole(Math.trunc((value.months % 12) / 3) + 1);
+      return decimalOfInteger(Math.trunc((value.months % 12) / 3) + 1);
     case 'year':
-      return whole(years);
+      return decimalOfInteger(years);
     case 'decade':
-      return whole(Math.trunc(years / 10));
+      return decimalOfInteger(Math.trunc(years / 10));
     case 'century':
-      return whole(Math.trunc(years / 100));
+      return decimalOfInteger(Math.trunc(years / 100));
     case 'millennium':
-      return whole(Math.trunc(years / 1000));
+      return decimalOfInteger(Math.trunc(years / 1000));
     case 'epoch': {
       // For the epoch of an interval, a year has 365.25 days and a month has 30.
       const days = years * 365.25 + (value.months % 12) * 30 + value.days;
@@ -343,10 +345,6 @@ export function makeDate(year: number, month: number, day: number): number {
     throw new SqlError('22008', `date field value out of range: ${shown}`);
   }
   return addDays(days, 0);
-}
-
-function whole(value: number): Decimal {
-  return decimalOfBigint(BigInt(value));
 }
 
 function unknownField(text: string, typeName: string): SqlError {

@@ -30,6 +30,7 @@ import {
   roundDecimal,
   signOf,
   stripZeros,
+  numericOverflow,
 } from './decimal.ts';
 import type { Decimal } from './decimal.ts';
 import { spend } from '../../../src/base/work-budget.ts';
@@ -70,7 +71,7 @@ export function expDecimal(value: Decimal): Decimal {
   if (value.kind === '-infinity') return DECIMAL_ZERO;
   const approximate = decimalToNumber(value);
   if (Math.abs(approximate) >= MAX_EXPONENT) {
-    if (approximate > 0) throw overflow();
+    if (approximate > 0) throw numericOverflow();
     return makeDecimal(0n, clampScale(MAX_DISPLAY_SCALE, value.scale));
   }
   const magnitude = Math.trunc(approximate * Math.LOG10E);
@@ -146,7 +147,7 @@ export function powerDecimals(base: Decimal, exponent: Decimal): Decimal {
 
 export function factorialDecimal(n: bigint): Decimal {
   if (n < 0n) throw new SqlError('22003', 'factorial of a negative number is undefined');
-  if (n > 32177n) throw overflow();
+  if (n > 32177n) throw numericOverflow();
   spend(Number(n) * 16);
   return decimalOfBigint(productOf(1n, n));
 }
@@ -168,7 +169,7 @@ function chargeWork(digits: number, count: number): void {
 
 function powerInteger(base: Decimal, exponent: number): Decimal {
   const magnitude = exponent * log10Of(base);
-  if (magnitude > 131072 + 1) throw overflow();
+  if (magnitude > 131072 + 1) throw numericOverflow();
   const scale = clampScale(MIN_SIGNIFICANT_DIGITS, base.scale);
   if (exponent === 0) return rescale(DECIMAL_ONE, scale);
   if (magnitude < -MAX_DISPLAY_SCALE - MIN_SIGNIFICANT_DIGITS) return makeDecimal(0n, scale);
@@ -194,7 +195,7 @@ function powerGeneral(base: Decimal, exponent: Decimal): Decimal {
   const digitsOfLn = Math.max(0, 8 - lnWeight(size));
   const estimate = multiplyDecimals(lnToScale(size, digitsOfLn), exponent);
   const product = decimalToNumber(roundDecimal(estimate, digitsOfLn));
-  if (product > MAX_ESTIMATE) throw overflow();
+  if (product > MAX_ESTIMATE) throw numericOverflow();
   if (product < -MAX_ESTIMATE) return makeDecimal(0n, MAX_DISPLAY_SCALE);
   const approximate = product * 0.434294481903252;
   const wanted = MIN_SIGNIFICANT_DIGITS - Math.trunc(approximate);
@@ -206,7 +207,7 @@ function powerGeneral(base: Decimal, exponent: Decimal): Decimal {
     Math.ceil(Math.abs(approximate)) +
     GUARD_DIGITS;
   const power = multiplyDecimals(lnToScale(size, digits), exponent);
-  if (decimalToNumber(power) >= MAX_EXPONENT) throw overflow();
+  if (decimalToNumber(power) >= MAX_EXPONENT) throw numericOverflow();
   const result = expToScale(power, scale);
   return isNegative && isOdd(exponent) ? makeDecimal(-result.unscaled, result.scale) : result;
 }
@@ -352,8 +353,4 @@ function clampScale(wanted: number, shown: number): number {
 function requirePositive(value: Decimal): void {
   if (isZero(value)) throw new SqlError('2201E', 'cannot take logarithm of zero');
   if (signOf(value) < 0) throw new SqlError('2201E', 'cannot take logarithm of a negative number');
-}
-
-function overflow(): SqlError {
-  return new SqlError('22003', 'value overflows numeric format');
 }

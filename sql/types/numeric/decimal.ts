@@ -97,7 +97,7 @@ export function tryParseDecimal(text: string): Decimal | undefined {
     const digits = BigInt(whole + fraction);
     return makeDecimal(sign === '-' ? -digits : digits, fraction.length);
   }
-  if (text10 !== undefined && Math.abs(text10) >= EXPONENT_END) throw overflow();
+  if (text10 !== undefined && Math.abs(text10) >= EXPONENT_END) throw numericOverflow();
   return ofParts(`${sign}${whole}.${fraction}`, text10 ?? 0);
 }
 
@@ -133,10 +133,10 @@ function ofParts(mantissa: string, exponent: number): Decimal {
   const [whole = '', fraction = ''] = mantissa.replace(/^[+-]/, '').split('.');
   const scale = fraction.length - exponent;
   if (whole.length + exponent > MAX_INTEGER_DIGITS + 4 && BigInt(whole + fraction) !== 0n) {
-    throw overflow();
+    throw numericOverflow();
   }
   if (exponent > MAX_INTEGER_DIGITS) return DECIMAL_ZERO;
-  if (scale > MAX_SCALE) throw overflow();
+  if (scale > MAX_SCALE) throw numericOverflow();
   let digits = BigInt(whole + fraction);
   if (isNegative) digits = -digits;
   if (scale < 0) return checked(makeDecimal(digits * pow10(-scale), 0));
@@ -413,28 +413,19 @@ function roundWith(
 function checked(value: Decimal): Decimal {
   const { unscaled } = value;
   if (unscaled < SMALL && unscaled > -SMALL) return value;
-  if (leadingExponent(value) >= MAX_INTEGER_DIGITS) throw overflow();
+  if (leadingExponent(value) >= MAX_INTEGER_DIGITS) throw numericOverflow();
   return value;
 }
 
 const SMALL = 1n << 256n;
 
-function overflow(): SqlError {
+export function numericOverflow(): SqlError {
   return new SqlError('22003', 'value overflows numeric format');
 }
 
 /** Maps NaN and infinities to the corresponding floats, and a finite value to its sign. */
 function special(value: Decimal): number {
-  switch (value.kind) {
-    case 'nan':
-      return NaN;
-    case 'infinity':
-      return Infinity;
-    case '-infinity':
-      return -Infinity;
-    case 'finite':
-      return signOf(value);
-  }
+  return value.kind === 'finite' ? signOf(value) : decimalToNumber(value);
 }
 
 /**

@@ -4,6 +4,7 @@
  * Offsets are positive east of UTC, as in `+02`. POSIX zone specifications, such as `UTC+2` or `+02:00`, use the
  * opposite sign.
  */
+import { twoDigits } from '../datetime/calendar.ts';
 export interface TimeZone {
   /** The name that SHOW TimeZone prints. */
   readonly name: string;
@@ -58,12 +59,8 @@ export function formatOffset(offset: number): string {
   const abs = Math.abs(offset);
   const minutes = Math.floor(abs / 60) % 60;
   const seconds = abs % 60;
-  let text = sign + two(Math.floor(abs / 3600));
-  if (minutes !== 0 || seconds !== 0) text += `:${two(minutes)}`;
-  if (seconds !== 0) text += `:${two(seconds)}`;
+  let text = sign + twoDigits(Math.floor(abs / 3600));
+  if (minutes !== 0 || seconds !== 0) text += `:${twoDigits(minutes)}`;
+  if (seconds !== 0) text += `:${twoDigits(seconds)}`;
   return text;
-}
-
-function two(value: number): string {
-  return value < 10 ? `0${value}` : String(value);
 }

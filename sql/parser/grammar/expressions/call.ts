@@ -13,6 +13,7 @@ import type { Parser } from '../parser.ts';
 import { POWER, builtInCall, expressionGrammar, normalFormOf } from './expression.ts';
 import { windowGrammar } from './window.ts';
 import { xmlGrammar } from './xml.ts';
+import { literalOne, plainCall } from '../../ast/nodes.ts';
 
 type Arguments = Pick<
   FunctionCall,
@@ -292,8 +293,8 @@ export function callGrammar($: Parser) {
         ]);
       });
       $.CONSUME(T.RightParen);
-      if ((from ?? length) === undefined) return plainCall('substring', args, token);
-      if (length !== undefined) args.push(from ?? one(token));
+      if ((from ?? length) === undefined) return searchedCall('substring', args, token);
+      if (length !== undefined) args.push(from ?? literalOne(token.startOffset));
       else if (from !== undefined) args.push(from);
       if (length !== undefined) args.push(length);
       return builtInCall('substring', args, token.startOffset);
@@ -327,7 +328,7 @@ export function callGrammar($: Parser) {
       ]);
       $.CONSUME(T.RightParen);
       return isPlain
-        ? plainCall('overlay', args, token)
+        ? searchedCall('overlay', args, token)
         : builtInCall('overlay', args, token.startOffset);
     },
 
@@ -393,10 +394,6 @@ export function callGrammar($: Parser) {
  * Builds the call for a special-syntax function that was written with ordinary arguments. Its name is resolved through
  * the search path instead of in `pg_catalog`.
  */
-function plainCall(name: string, args: readonly Expr[], token: IToken): Expr {
-  return { ...(builtInCall(name, args, token.startOffset) as FunctionCall), schema: undefined };
-}
-
-function one(token: IToken): Expr {
-  return { kind: 'number', text: '1', isInteger: true, position: token.startOffset };
+function searchedCall(name: string, args: readonly Expr[], token: IToken): Expr {
+  return plainCall(undefined, name, args, token.startOffset);
 }

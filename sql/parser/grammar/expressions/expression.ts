@@ -17,6 +17,7 @@ import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
 import { typeNameGrammar } from './type-names.ts';
+import { plainCall } from '../../ast/nodes.ts';
 
 /** Binding powers of the operators: a higher number binds more tightly. `POWER.not` is for the prefix NOT. */
 export const POWER = {
@@ -480,21 +481,7 @@ export function normalFormOf(token: IToken | undefined, position: number): Expr 
 
 /** Builds the call to a `pg_catalog` function that a special syntax stands for. */
 export function builtInCall(name: string, args: readonly Expr[], position: number): Expr {
-  return {
-    kind: 'function call',
-    schema: 'pg_catalog',
-    name,
-    args,
-    argNames: [],
-    isStar: false,
-    isDistinct: false,
-    isVariadic: false,
-    orderBy: [],
-    withinGroup: [],
-    filter: undefined,
-    over: undefined,
-    position,
-  };
+  return plainCall('pg_catalog', name, args, position);
 }
 
 /**

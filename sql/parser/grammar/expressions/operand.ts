@@ -15,7 +15,7 @@ import { POWER, builtInCall, expressionGrammar, isQueryNext } from './expression
 import { typeNameGrammar } from './type-names.ts';
 
 /** Keywords that, after a parenthesized query, show that it is the first operand of a larger query. */
-const QUERY_CONTINUATIONS: ReadonlySet<unknown> = new Set([
+export const QUERY_CONTINUATIONS: ReadonlySet<unknown> = new Set([
   K.union,
   K.intersect,
   K.except,

@@ -12,6 +12,7 @@ import { forwardGrammar } from '../forward.ts';
 import { toQualifiedName } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
+import { literalOne } from '../../ast/nodes.ts';
 
 type SimpleType = Omit<TypeName, 'arrayDimensions'>;
 
@@ -127,7 +128,7 @@ export function typeNameGrammar($: Parser) {
       const varying = $.OPTION(() => $.CONSUME(K.varying));
       const modifiers = $.OPTION1(() => $.SUBRULE(rules.typeModifiers));
       if (varying !== undefined) return builtIn('varbit', token, modifiers ?? []);
-      return builtIn('bit', token, modifiers ?? [one(token)]);
+      return builtIn('bit', token, modifiers ?? [literalOne(token.startOffset)]);
     },
 
     characterType: (): SimpleType => {
@@ -155,7 +156,7 @@ export function typeNameGrammar($: Parser) {
       const modifiers = $.OPTION2(() => $.SUBRULE(rules.typeModifiers));
       const type = isVarying
         ? builtIn('varchar', token, modifiers ?? [])
-        : builtIn('bpchar', token, modifiers ?? [one(token)]);
+        : builtIn('bpchar', token, modifiers ?? [literalOne(token.startOffset)]);
       return { ...type, position };
     },
 
@@ -255,9 +256,4 @@ export function typeNameGrammar($: Parser) {
 function builtIn(name: string, token: IToken, modifiers: readonly Expr[]): SimpleType {
   const position = token.startOffset;
   return { schema: 'pg_catalog', name, modifiers, intervalFields: undefined, position };
-}
-
-/** Returns the literal 1, which is the default length of `char` and `bit`. */
-function one(token: IToken): Expr {
-  return { kind: 'number', text: '1', isInteger: true, position: token.startOffset };
 }

@@ -26,7 +26,7 @@ import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
 import { callGrammar } from '../expressions/call.ts';
 import { expressionGrammar, isQueryNext } from '../expressions/expression.ts';
-import { operandGrammar } from '../expressions/operand.ts';
+import { QUERY_CONTINUATIONS, operandGrammar } from '../expressions/operand.ts';
 import { typeNameGrammar } from '../expressions/type-names.ts';
 import { forwardGrammar } from '../forward.ts';
 import { nameGrammar, toQualifiedName } from '../names.ts';
@@ -35,17 +35,6 @@ import type { Parser } from '../parser.ts';
 
 type FunctionRest = Pick<FunctionTable, 'withOrdinality' | 'alias' | 'columnDefinitions'>;
 type FunctionAlias = Omit<FunctionRest, 'withOrdinality'>;
-
-const CONTINUES_QUERY: ReadonlySet<unknown> = new Set([
-  K.union,
-  K.intersect,
-  K.except,
-  K.order,
-  K.limit,
-  K.offset,
-  K.fetch,
-  K.for,
-]);
 
 /** Keywords that are written like function calls but are not allowed as functions in FROM. */
 const NO_FUNCTIONS: ReadonlySet<unknown> = new Set([K.exists, K.row, K.grouping]);
@@ -296,7 +285,7 @@ export function fromGrammar($: Parser) {
         return content;
       }
       const query = $.OPTION({
-        GATE: () => content.kind === 'query' && CONTINUES_QUERY.has($.LA(1).tokenType),
+        GATE: () => content.kind === 'query' && QUERY_CONTINUATIONS.has($.LA(1).tokenType),
         DEF: () =>
           $.SUBRULE(forwardRules.queryAfter, { ARGS: [content as Query, undefined, position] }),
       });

@@ -33,6 +33,7 @@ import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
 import { fromGrammar } from './from.ts';
+import { literalOne } from '../../ast/nodes.ts';
 
 /** The LIMIT, OFFSET, FETCH and FOR clauses parsed so far. */
 interface Limits {
@@ -496,7 +497,7 @@ export function queryGrammar($: Parser) {
       $.OR([{ ALT: () => $.CONSUME(K.first) }, { ALT: () => $.CONSUME(K.next) }]);
       // The count defaults to 1. ROW and ROWS are checked first, because they would otherwise be parsed as a column
       // name.
-      let limit: Expr = { kind: 'number', text: '1', isInteger: true, position };
+      let limit: Expr = literalOne(position);
       $.OPTION({
         GATE: () => !$.isNext(K.row) && !$.isNext(K.rows),
         DEF: () => {

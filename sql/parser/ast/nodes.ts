@@ -1,0 +1,37 @@
+/** Builds and inspects the syntax tree nodes that both the grammar and the binder need. */
+import type { Expr, FunctionCall } from './ast.ts';
+
+/** Builds a call with positional arguments and none of the clauses of aggregates and window functions. */
+export function plainCall(
+  schema: string | undefined,
+  name: string,
+  args: readonly Expr[],
+  position: number,
+): FunctionCall {
+  return {
+    kind: 'function call',
+    schema,
+    name,
+    args,
+    argNames: [],
+    isStar: false,
+    isDistinct: false,
+    isVariadic: false,
+    orderBy: [],
+    withinGroup: [],
+    filter: undefined,
+    over: undefined,
+    position,
+  };
+}
+
+/** Builds the literal 1, which is the default of several lengths and counts. */
+export function literalOne(position: number): Expr {
+  return { kind: 'number', text: '1', isInteger: true, position };
+}
+
+/** Returns true if a tree contains a query at any depth. */
+export function hasQuery(node: unknown): boolean {
+  if (typeof node !== 'object' || node === null) return false;
+  return ('kind' in node && node.kind === 'query') || Object.values(node).some(hasQuery);
+}
