@@ -81,7 +81,7 @@ function call(
   impl: ScalarImpl,
   volatility: Volatility = 'stable',
 ): Scalar {
-  const signature = { argTypes: [arg.type], argCasts: [undefined], resultType: type };
+  const signature = { argTypes: [arg.type], resultType: type };
   const fn = { name, ...signature, isStrict: true, volatility, impl };
   return { kind: 'call', type, fn, args: [arg] };
 }

@@ -95,7 +95,6 @@ function naming(type: SqlType): ResolvedFunction {
   return {
     name: 'named_oid',
     argTypes: [type],
-    argCasts: [undefined],
     resultType: type,
     isStrict: true,
     volatility: 'stable',

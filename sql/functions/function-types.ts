@@ -46,7 +46,6 @@ export interface UnaryOperator {
   readonly symbol: string;
   readonly argType: SqlType;
   readonly resultType: SqlType;
-  readonly argCast: Cast | undefined;
   readonly isStrict: boolean;
   readonly volatility: Volatility;
   readonly impl: UnaryImpl;
@@ -67,10 +66,7 @@ export interface CalledRoutine {
   readonly volatility: Volatility;
 }
 
-/**
- * A function resolved for a call. `argTypes[i]` is the type that argument i must have, and `argCasts[i]` is the cast to
- * that type.
- */
+/** A function resolved for a call. `argTypes[i]` is the type that argument i must have. */
 export interface ResolvedFunction {
   readonly name: string;
   /** Set for a user-defined function, whose call may have to wait. */
@@ -80,7 +76,6 @@ export interface ResolvedFunction {
   /** True if the implementation uses `EvalContext.objectNames`. */
   readonly asksForNames?: boolean | undefined;
   readonly argTypes: readonly SqlType[];
-  readonly argCasts: readonly (Cast | undefined)[];
   readonly resultType: SqlType;
   readonly isStrict: boolean;
   readonly volatility: Volatility;
@@ -94,7 +89,6 @@ export interface ResolvedSetFunction {
   readonly name: string;
   readonly routine?: CalledRoutine | undefined;
   readonly argTypes: readonly SqlType[];
-  readonly argCasts: readonly (Cast | undefined)[];
   /** In FROM, a composite result type is expanded into columns. */
   readonly resultType: SqlType;
   /** Name of the result column in FROM, if it differs from the function's name or alias. */
@@ -126,7 +120,6 @@ export interface ResolvedSetFunction {
 export interface ResolvedAggregate {
   readonly name: string;
   readonly argTypes: readonly SqlType[];
-  readonly argCasts: readonly (Cast | undefined)[];
   readonly resultType: SqlType;
   readonly isStrict: boolean;
   /** True if the result contains all input values in order, as for `array_agg`, so the state grows with each row. */

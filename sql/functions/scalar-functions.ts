@@ -17,7 +17,6 @@ import type { SqlType } from '../types/sql-type.ts';
 import { canCoerce, findCast } from '../types/casts/casts.ts';
 import { ARRAY_FUNCTIONS } from './arrays/array-functions.ts';
 import { BINARY_FUNCTIONS } from './text/binary-functions.ts';
-import { castOrNone } from './operators/operators.ts';
 import { resolveResultType } from './polymorphic-types.ts';
 import { chooseOverload } from './resolve-overload.ts';
 import type { Candidate } from './resolve-overload.ts';
@@ -149,7 +148,6 @@ export function resolveFunction(
     name,
     asksForNames: overload.asksForNames,
     argTypes: wanted,
-    argCasts: argTypes.map((type, i) => castOrNone(type, wanted[i] ?? type)),
     resultType: resolveResultType(overload.resultType, declared, wanted),
     isStrict: overload.isStrict,
     volatility: overload.volatility,
@@ -177,7 +175,6 @@ export function resolveSetFunction(
   return {
     name,
     argTypes: wanted,
-    argCasts: argTypes.map((type, i) => castOrNone(type, wanted[i] ?? type)),
     resultType: resolveResultType(overload.resultType, declared, wanted),
     volatility: overload.volatility,
     columnName,

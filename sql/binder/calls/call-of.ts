@@ -19,11 +19,9 @@ export function callOf(
   isStrict = true,
 ): Scalar {
   const argTypes = args.map((arg) => arg.type);
-  const argCasts = args.map(() => undefined);
   const fn = {
     name,
     argTypes,
-    argCasts,
     resultType,
     isStrict,
     volatility: 'immutable',

@@ -40,7 +40,6 @@ export function signatureOf(
     name: `${schema}.${name}`,
     routine: call.routine,
     argTypes: args.map(({ type }) => type),
-    argCasts: args.map(() => undefined),
     resultType: call.result,
     volatility,
   };

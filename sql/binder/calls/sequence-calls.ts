@@ -72,7 +72,7 @@ function sessionCall(
   volatility: Volatility,
   impl: ScalarImpl,
 ): Scalar {
-  const signature = { name, argTypes: [TEXT], argCasts: [undefined], resultType };
+  const signature = { name, argTypes: [TEXT], resultType };
   const fn = { ...signature, isStrict: true, volatility, impl };
   return { kind: 'call', type: resultType, fn, args: [arg] };
 }

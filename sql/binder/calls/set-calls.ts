@@ -108,7 +108,6 @@ export class SetCallCollector implements SetCalls {
     const fn: SetCallRel['fn'] = {
       name: '',
       argTypes: [expr.type],
-      argCasts: [undefined],
       resultType: expr.type,
       volatility: 'volatile',
       isBeside: true,
@@ -190,7 +189,6 @@ export function singleRowCall(ctx: BindContext, name: string, value: Scalar): Se
   const fn: SetCallRel['fn'] = {
     name,
     argTypes: [value.type],
-    argCasts: [undefined],
     resultType: value.type,
     volatility: 'immutable',
     rows: (values) => values,

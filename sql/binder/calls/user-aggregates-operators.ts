@@ -114,7 +114,6 @@ function collectingAggregate(
     ...all,
     name: `${schema}.${name}`,
     argTypes,
-    argCasts: argTypes.map(() => undefined),
     // Copy the array, so that each row is a distinct object even if the aggregate has no arguments.
     step: (state, args) => all.step(state, [{ ...listArray([...args]) }]),
   };

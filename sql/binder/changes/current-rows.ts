@@ -112,7 +112,6 @@ export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
       fn: {
         name: 'current of',
         argTypes: [TEXT, INT4],
-        argCasts: [undefined, undefined],
         resultType: type,
         isStrict: true,
         volatility: 'stable',

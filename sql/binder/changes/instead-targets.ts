@@ -64,7 +64,6 @@ export function withSyntheticKeys(input: Rel, keyColumn: RelColumn): ProjectRel 
   const fn = {
     name: 'row of view',
     argTypes: [],
-    argCasts: [],
     resultType: BYTEA,
     isStrict: false,
     volatility: 'volatile',

@@ -144,7 +144,6 @@ function firstValueOf(scalar: ColumnScalar): AggregateCallRel {
   const aggregate: ResolvedAggregate = {
     name: 'first value',
     argTypes: [type],
-    argCasts: [undefined],
     resultType: type,
     isStrict: false,
     keepsRows: false,

@@ -64,7 +64,6 @@ import {
 import { HYPOTHETICAL_SETS, ORDERED_SETS } from './ordered-sets.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
-import { castOrNone } from '../operators/operators.ts';
 import { REGRESSION } from './regression.ts';
 import { chooseOverload } from '../resolve-overload.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
@@ -110,7 +109,6 @@ export function resolveHypothetical(
     ...UNSTEPPED,
     name,
     argTypes,
-    argCasts: [],
     resultType,
     isStrict: false,
     keepsRows: false,
@@ -155,7 +153,6 @@ export function resolveAggregate(name: string, argTypes: readonly SqlType[]): Re
     stepFloats,
     stepNumbers,
     argTypes: choice.argTypes,
-    argCasts: argTypes.map((type, i) => castOrNone(type, choice.argTypes[i] ?? type)),
     resultType: resolveResultType(overload.resultType, choice.declared, choice.argTypes),
     isStrict: overload.isStrict,
     keepsRows: KEEPS_ROWS.test(name),

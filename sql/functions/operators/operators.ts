@@ -58,7 +58,6 @@ export function resolveUnary(symbol: string, arg: SqlType): UnaryOperator {
     symbol,
     argType: overload.argTypes[0],
     resultType: overload.resultType,
-    argCast: castOrNone(arg, overload.argTypes[0]),
     isStrict: true,
     volatility: 'immutable',
     impl: overload.impl,
@@ -198,7 +197,7 @@ function isTextCatenation({ symbol, argTypes }: InfixOperator, ...types: SqlType
   return other !== undefined && findCast(other, TEXT, 'assignment')?.isImmutable === true;
 }
 
-export function castOrNone(from: SqlType, to: SqlType): Cast | undefined {
+function castOrNone(from: SqlType, to: SqlType): Cast | undefined {
   return from.oid === to.oid ? undefined : findCast(from, to, 'implicit');
 }
 

@@ -8,9 +8,7 @@ import type { Datum } from '../../types/datum.ts';
 import { FLOAT8, INT4, INT8 } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { Cast } from '../../types/casts/casts.ts';
 import type { Signature } from '../function-types.ts';
-import { castOrNone } from '../operators/operators.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import { chooseOverload } from '../resolve-overload.ts';
@@ -41,7 +39,6 @@ export type Reach = 'row' | 'frame' | 'partition';
 export interface ResolvedWindowFunction {
   readonly name: string;
   readonly argTypes: readonly SqlType[];
-  readonly argCasts: readonly (Cast | undefined)[];
   readonly resultType: SqlType;
   readonly reach: Reach;
   /** Starts a partition. The returned function is called for each of the partition's rows in order. */
@@ -114,7 +111,6 @@ export function resolveWindowFunction(
     argTypes,
     reach: overload.reach,
     start: overload.start,
-    argCasts: given.map((type, i) => castOrNone(type, argTypes[i] ?? type)),
     resultType: resolveResultType(overload.resultType, declared, argTypes),
   };
 }
