@@ -82,8 +82,10 @@ function castFields(from: SqlType, to: SqlType, isExplicit: boolean): CastFuncti
 
 function readText(to: SqlType, isExplicit: boolean): CastFunction {
   if (to.name === 'array') {
-    const delimiter = delimiterOf(elementOf(to));
-    const read = castFunction(UNKNOWN, elementOf(to), isExplicit);
+    const element = elementOf(to);
+    const delimiter = delimiterOf(element);
+    // The length of a domain is checked when its text is read, before an explicit cast could truncate the value.
+    const read = castFunction(UNKNOWN, element, isExplicit && element.domain === undefined);
     return (value, ctx) => decodeArray(value as string, (part) => read(part, ctx), delimiter);
   }
   const decode = textDecoderFor(to, isExplicit);
