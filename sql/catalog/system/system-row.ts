@@ -6,7 +6,8 @@ import { must } from '../../../src/base/assert.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { LSN_BIAS } from '../../types/modules/positions.ts';
+import { LSN_BIAS, PG_LSN } from '../../types/modules/positions.ts';
+import { XID } from '../../types/sql-type.ts';
 
 /** A one-letter string represents a `"char"`, and a JavaScript array represents an SQL array or vector. */
 export type SystemRow = Readonly<Record<string, Datum | readonly Datum[] | undefined>>;
@@ -19,8 +20,6 @@ interface Column {
   readonly isNotNull: boolean;
   readonly isHidden?: boolean;
 }
-
-const PG_LSN = 3220;
 
 export function rowMaker(table: {
   readonly name: string;
@@ -55,7 +54,7 @@ function listOf(type: SqlType, values: readonly Datum[]): Datum {
 
 function zeroValueOf({ name, type, isHidden }: Column): Datum {
   if (isHidden === true) return 0n;
-  if (type.oid === PG_LSN) return -LSN_BIAS;
+  if (type.oid === PG_LSN.oid) return -LSN_BIAS;
   switch (type.name) {
     case 'bool':
       return false;
@@ -71,7 +70,7 @@ function zeroValueOf({ name, type, isHidden }: Column): Datum {
     case 'name':
     case 'text':
     case 'opaque':
-      return type.oid === 28 ? '0' : '';
+      return type.oid === XID.oid ? '0' : '';
     case 'bytea':
       return new Uint8Array(0);
     case 'array':

@@ -4,9 +4,9 @@
  * them under a separate key (sql/statistics).
  */
 import type { Datum } from '../../types/datum.ts';
-import type { Decimal } from '../../types/numeric/decimal.ts';
-import { decimalToNumber } from '../../types/numeric/decimal.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { isScalarType } from '../../types/sql-type.ts';
+import { moduleOf } from '../../types/modules/all-modules.ts';
 
 export interface TableStatistics {
   /** The number of rows. It is never 0, because an empty table has no statistics. */
@@ -65,35 +65,12 @@ export interface CommonValue {
   readonly fraction: number;
 }
 
-const DAY_SECONDS = 86_400;
-const SECOND_MICROS = 1e6;
-
 /**
  * Maps a value to a number that preserves its order among values of comparable types. Returns undefined for NULL,
  * infinities and types without such a mapping.
  */
 export function positionOf(value: Datum, type: SqlType): number | undefined {
-  if (value === null) return undefined;
-  const position = numberOf(value, type);
+  if (value === null || !isScalarType(type)) return undefined;
+  const position = moduleOf(type).position?.(value);
   return Number.isFinite(position) ? position : undefined;
-}
-
-function numberOf(value: Datum, { name }: SqlType): number | undefined {
-  switch (name) {
-    case 'int2':
-    case 'int4':
-    case 'int8':
-    case 'float4':
-    case 'float8':
-      return Number(value);
-    case 'numeric':
-      return decimalToNumber(value as Decimal);
-    case 'date':
-      return Number(value) * DAY_SECONDS;
-    case 'timestamp':
-    case 'timestamptz':
-      return Number(value) / SECOND_MICROS;
-    default:
-      return undefined;
-  }
 }

@@ -101,6 +101,7 @@ const DATE_TYPE: TypeModule<number> = {
   representation: 'date',
   order: 'natural',
   dependsOnSession: 'both',
+  position: (days) => days * 86_400,
   read: parseDate,
   print: formatDate,
   receive(input) {
@@ -152,6 +153,7 @@ const TIMESTAMP_TYPE: TypeModule<bigint> = {
   ...clockType(TIMESTAMP, ['timestamp', 'without'], roundTimestamp),
   arrayOid: 1115,
   operatorClassOid: 3128,
+  position: (micros) => Number(micros) / 1e6,
   read: parseTimestamp,
   print: formatTimestamp,
   receive: receiveTimestamp,
@@ -162,6 +164,7 @@ const TIMESTAMPTZ_TYPE: TypeModule<bigint> = {
   arrayOid: 1185,
   operatorClassOid: 3127,
   isPreferred: true,
+  position: (micros) => Number(micros) / 1e6,
   read: parseTimestamptz,
   print: formatTimestamptz,
   receive: receiveTimestamp,

@@ -8,6 +8,7 @@ import {
   DECIMAL_NAN,
   MAX_SCALE,
   applyNumericModifier,
+  decimalToNumber,
   formatDecimal,
   makeDecimal,
   numericPrecision,
@@ -121,6 +122,7 @@ export const NUMERIC_TYPE: TypeModule<Decimal> = {
   category: 'N',
   representation: 'numeric',
   order: 'natural',
+  position: decimalToNumber,
   modifier: {
     parse: parseModifier,
     format: (modifier) => `numeric(${numericPrecision(modifier)},${numericScale(modifier)})`,

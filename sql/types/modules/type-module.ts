@@ -102,6 +102,11 @@ export interface TypeModule<T extends Datum = Value, Form = RepresentationOf<T>>
   /** How datums compare: like their representation (`natural`), not at all (`none`), or by a sort key. */
   readonly order: 'natural' | 'none' | SortKey<T>;
   readonly modifier?: Modifier<T>;
+  /**
+   * Maps a datum to a number in the same order, for the planner's histograms. Types that can be compared with each
+   * other use the same unit. The numbers are stored with a table's statistics.
+   */
+  position?(this: void, datum: T): number;
   /** If true, the type has no comparison operators of its own. It uses those of a type that it implicitly casts to. */
   readonly borrowsOperators?: boolean;
   /** True if both the text format and the binary format are the datum itself, which is a string. */
