@@ -16,7 +16,7 @@ import type { Datum, Value } from '../../types/datum.ts';
 import { BOOL, BPCHAR, BYTEA, INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { decodeHex, decodeBytea } from '../../types/modules/bytea.ts';
-import { decodeText, encodeText } from '../../types/text-format.ts';
+import { decodeText, encodeText, textEncoderFor } from '../../types/text-format.ts';
 import { checkInt4 } from '../math/arithmetic.ts';
 import { hashText } from './text-hash.ts';
 import { entry, typedEntry } from '../function-entry.ts';
@@ -28,6 +28,7 @@ import { doubled, escaped } from '../../types/text/escaping.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { optional, variadic } from '../signature.ts';
 import type { ReadContext } from '../../types/format-context.ts';
+import { must } from '../../../src/base/assert.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -464,30 +465,41 @@ export function textCastOf(
   return mustFindCast(type, TEXT, context).apply as (value: Value, ctx: ReadContext) => string;
 }
 
+/** Joins the text forms of the values that are not NULL. */
+function joinTexts(
+  values: readonly Datum[],
+  encoders: readonly ReturnType<typeof textEncoderFor>[],
+  separator: string,
+  ctx: ReadContext,
+): string {
+  const parts: string[] = [];
+  for (let i = 0; i < values.length; i++) {
+    const datum = values[i] ?? null;
+    if (datum !== null) parts.push(must(encoders[i])(datum, ctx));
+  }
+  requireHeap(parts.length * separator.length);
+  return parts.join(separator);
+}
+
 const VARIADIC: readonly FunctionEntry[] = [
   typedEntry(
     'concat',
     [variadic('any')],
     TEXT,
-    (types) => (values, ctx) =>
-      values
-        .map((datum, i) => (datum === null ? '' : encodeText(types[i] ?? TEXT, datum, ctx)))
-        .join(''),
+    (types) => {
+      const encoders = types.map(textEncoderFor);
+      return (values, ctx) => joinTexts(values, encoders, '', ctx);
+    },
     { isStrict: false, volatility: 'stable' },
   ),
   typedEntry(
     'concat_ws',
     [TEXT, variadic('any')],
     TEXT,
-    (types) => (separator, values, ctx) => {
-      if (separator === null) return null;
-      const parts: string[] = [];
-      for (let i = 0; i < values.length; i++) {
-        const datum = values[i] ?? null;
-        if (datum !== null) parts.push(encodeText(types[i + 1] ?? TEXT, datum, ctx));
-      }
-      requireHeap(parts.length * separator.length);
-      return parts.join(separator);
+    (types) => {
+      const encoders = types.slice(1).map(textEncoderFor);
+      return (separator, values, ctx) =>
+        separator === null ? null : joinTexts(values, encoders, separator, ctx);
     },
     { isStrict: false, volatility: 'stable' },
   ),
