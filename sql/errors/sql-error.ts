@@ -162,6 +162,12 @@ export function undefinedFunction(signature: string, position?: number): SqlErro
   });
 }
 
+export function ambiguousFunction(signature: string): SqlError {
+  return new SqlError(SQLSTATE.AMBIGUOUS_FUNCTION, `function ${signature} is not unique`, {
+    hint: 'Could not choose a best candidate function. You might need to add explicit type casts.',
+  });
+}
+
 /** `signature` must be in PostgreSQL's format, such as `integer + text`. */
 export function undefinedOperator(signature: string, isUnary = false): SqlError {
   const types = isUnary ? 'argument type' : 'argument types';

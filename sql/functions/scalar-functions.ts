@@ -11,7 +11,7 @@
  * - `TRIM` becomes `btrim`, `ltrim` or `rtrim`, and `OVERLAY` becomes `overlay`.
  * - `LIKE` with `ESCAPE` uses `like_escape`.
  */
-import { SqlError, undefinedFunction } from '../errors/sql-error.ts';
+import { ambiguousFunction, undefinedFunction } from '../errors/sql-error.ts';
 import { displayName } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { canCoerce, findCast } from '../types/casts/casts.ts';
@@ -51,44 +51,49 @@ import { withVariadicArray } from './variadic.ts';
 import { FUNCTION_GROUPS } from './groups/all-groups.ts';
 import { OPERATOR_FUNCTIONS } from './operators/operator-functions.ts';
 import { overloadsOf } from './function-entry.ts';
+import { lazy } from '../../src/base/lazy.ts';
 
-const SCALARS = byName<FunctionEntry>([
-  ...ARRAY_FUNCTIONS,
-  ...MATH_FUNCTIONS,
-  ...NUMBER_FORMAT_FUNCTIONS,
-  ...SIZE_FUNCTIONS,
-  ...TEXT_FUNCTIONS,
-  ...TEXT_LIST_FUNCTIONS,
-  ...UNICODE_FUNCTIONS,
-  ...TEMPORAL_FUNCTIONS,
-  ...OVERLAPS,
-  ...ENCODING_FUNCTIONS,
-  ...BINARY_FUNCTIONS,
-  ...SESSION_FUNCTIONS,
-  ...CATALOG_FUNCTIONS,
-  ...JSON_BUILDERS,
-  ...JSON_FUNCTIONS,
-  ...ADVISORY_FUNCTIONS,
-  ...ENUM_FUNCTIONS,
-  ...OPERATOR_FUNCTIONS,
-  ...STORED_SIZE_FUNCTIONS,
-  ...STATISTICS_FUNCTIONS,
-  ...PATH_FUNCTIONS,
-  ...EXTENSION_FUNCTIONS,
-  ...CITEXT_FUNCTIONS,
-  ...FUNCTION_GROUPS.flatMap(({ functions = [] }) => functions),
-]);
-const SETS = byName([
-  ...SET_FUNCTIONS,
-  ...CATALOG_SETS,
-  ...SERVER_SETS,
-  ...EXTENSION_SETS,
-  ...JSON_SETS,
-  ...JSON_RECORDS,
-  ...PATH_SETS,
-  ...CITEXT_SETS,
-  ...FUNCTION_GROUPS.flatMap(({ sets = [] }) => sets),
-]);
+const scalars = lazy(() =>
+  byName<FunctionEntry>([
+    ...ARRAY_FUNCTIONS,
+    ...MATH_FUNCTIONS,
+    ...NUMBER_FORMAT_FUNCTIONS,
+    ...SIZE_FUNCTIONS,
+    ...TEXT_FUNCTIONS,
+    ...TEXT_LIST_FUNCTIONS,
+    ...UNICODE_FUNCTIONS,
+    ...TEMPORAL_FUNCTIONS,
+    ...OVERLAPS,
+    ...ENCODING_FUNCTIONS,
+    ...BINARY_FUNCTIONS,
+    ...SESSION_FUNCTIONS,
+    ...CATALOG_FUNCTIONS,
+    ...JSON_BUILDERS,
+    ...JSON_FUNCTIONS,
+    ...ADVISORY_FUNCTIONS,
+    ...ENUM_FUNCTIONS,
+    ...OPERATOR_FUNCTIONS,
+    ...STORED_SIZE_FUNCTIONS,
+    ...STATISTICS_FUNCTIONS,
+    ...PATH_FUNCTIONS,
+    ...EXTENSION_FUNCTIONS,
+    ...CITEXT_FUNCTIONS,
+    ...FUNCTION_GROUPS.flatMap(({ functions = [] }) => functions),
+  ]),
+);
+const sets = lazy(() =>
+  byName([
+    ...SET_FUNCTIONS,
+    ...CATALOG_SETS,
+    ...SERVER_SETS,
+    ...EXTENSION_SETS,
+    ...JSON_SETS,
+    ...JSON_RECORDS,
+    ...PATH_SETS,
+    ...CITEXT_SETS,
+    ...FUNCTION_GROUPS.flatMap((group) => group.sets ?? []),
+  ]),
+);
 
 function byName<T extends Declaration>(entries: readonly T[]): Map<string, T[]> {
   const map = new Map<string, T[]>();
@@ -102,10 +107,10 @@ function byName<T extends Declaration>(entries: readonly T[]): Map<string, T[]> 
 }
 
 export function* functionSignatures(): Iterable<Signature & { readonly isSet: boolean }> {
-  for (const entries of SCALARS.values()) {
+  for (const entries of scalars().values()) {
     for (const each of entries) yield { ...each, isSet: false };
   }
-  for (const entries of SETS.values()) {
+  for (const entries of sets().values()) {
     for (const each of entries) {
       yield { ...each, isSet: true };
     }
@@ -113,20 +118,24 @@ export function* functionSignatures(): Iterable<Signature & { readonly isSet: bo
 }
 
 export function isSetFunctionName(name: string): boolean {
-  return SETS.has(name);
+  return sets().has(name);
 }
 
 export function isScalarFunctionName(name: string): boolean {
-  return SCALARS.has(name);
+  return scalars().has(name);
 }
 
 export function hasFunction(name: string, argTypes: readonly SqlType[]): boolean {
-  return chooseOverload(SCALARS.get(name) ?? [], argTypes).kind === 'found';
+  return chooseOverload(scalars().get(name) ?? [], argTypes).kind === 'found';
 }
 
 /** Returns true if the function has an overload that is declared `VARIADIC "any"`. */
 export function isVariadicAny(name: string): boolean {
-  return SCALARS.get(name)?.some((entry) => entry.variadicType === 'any') === true;
+  return (
+    scalars()
+      .get(name)
+      ?.some((entry) => entry.variadicType === 'any') === true
+  );
 }
 
 /**
@@ -139,7 +148,7 @@ export function resolveFunction(
   argTypes: readonly SqlType[],
   isVariadic = false,
 ): ResolvedFunction | undefined {
-  const all = SCALARS.get(name);
+  const all = scalars().get(name);
   const entries = isVariadic ? all?.map(withVariadicArray) : all;
   if (entries === undefined) return undefined;
   const { overload, argTypes: wanted, declared } = choose(name, entries, argTypes);
@@ -164,7 +173,7 @@ export function resolveSetFunction(
   name: string,
   argTypes: readonly SqlType[],
 ): ResolvedSetFunction | undefined {
-  const entries = SETS.get(name);
+  const entries = sets().get(name);
   if (entries === undefined) return undefined;
   const { overload, argTypes: wanted, declared } = choose(name, entries, argTypes);
   const { rows, rowsAs, columnName } = overload;
@@ -202,9 +211,5 @@ function choose<T extends Declaration>(
   const choice = chooseOverload(entries, argTypes);
   if (choice.kind === 'found') return choice;
   const signature = `${name}(${argTypes.map(displayName).join(', ')})`;
-  if (choice.kind === 'none') throw undefinedFunction(signature);
-  throw new SqlError('42725', `function ${signature} is not unique`, {
-    hint:
-      'Could not choose a best candidate function. ' + 'You might need to add explicit type casts.',
-  });
+  throw choice.kind === 'none' ? undefinedFunction(signature) : ambiguousFunction(signature);
 }

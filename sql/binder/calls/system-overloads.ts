@@ -5,7 +5,7 @@
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { aggregateSignatures } from '../../functions/aggregates/aggregates.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
-import { BINARY, UNARY } from '../../functions/operators/operator-table.ts';
+import { operatorTable } from '../../functions/operators/operator-table.ts';
 import type { Overload } from '../../functions/resolve-overload.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
@@ -27,7 +27,8 @@ export function systemOverloads(name: string): readonly Overload[] {
       builtIn.set(each.name, [...(builtIn.get(each.name) ?? []), each]);
     }
   }
-  return builtIn.get(name) ?? [...(BINARY.get(name) ?? []), ...(UNARY.get(name) ?? [])];
+  const { binary, unary } = operatorTable();
+  return builtIn.get(name) ?? [...(binary.get(name) ?? []), ...(unary.get(name) ?? [])];
 }
 
 /**

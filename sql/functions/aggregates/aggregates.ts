@@ -5,7 +5,7 @@
  */
 import type { Work } from '../../../src/base/work.ts';
 import { inParts } from '../../../src/base/work.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { ambiguousFunction, undefinedFunction } from '../../errors/sql-error.ts';
 import type { Datum, Interval, Value } from '../../types/datum.ts';
 import {
   DECIMAL_NAN,
@@ -69,6 +69,7 @@ import { chooseOverload } from '../resolve-overload.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import { TID } from '../../types/modules/positions.ts';
 import { aggregate, folding } from './aggregate-steps.ts';
+import { lazy } from '../../../src/base/lazy.ts';
 
 const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg$/;
 const ENTRIES = new Map<string, AggregateEntry[]>();
@@ -86,7 +87,7 @@ const define: typeof aggregate = (...declaration) => {
 const NOT_STRICT = { isStrict: false } as const;
 
 export function* aggregateSignatures(): Iterable<Signature> {
-  for (const entries of ENTRIES.values()) yield* entries;
+  for (const entries of aggregatesByName().values()) yield* entries;
   for (const [name, { resultType }] of HYPOTHETICAL_SETS) {
     const signature = { name, argTypes: [], variadicType: 'any', resultType } as const;
     yield { ...signature, isStrict: false, volatility: 'immutable' };
@@ -94,7 +95,7 @@ export function* aggregateSignatures(): Iterable<Signature> {
 }
 
 export function isAggregateName(name: string): boolean {
-  return ENTRIES.has(name);
+  return aggregatesByName().has(name);
 }
 
 /** Resolves a hypothetical-set aggregate, such as `rank(...) WITHIN GROUP`. It accepts any argument types. */
@@ -122,21 +123,10 @@ export function resolveHypothetical(
  * 42725 if the choice is ambiguous.
  */
 export function resolveAggregate(name: string, argTypes: readonly SqlType[]): ResolvedAggregate {
-  const signature = `${name}(${argTypes.map(displayName).join(', ')})`;
-  const choice = chooseOverload(ENTRIES.get(name) ?? [], argTypes);
+  const choice = chooseOverload(aggregatesByName().get(name) ?? [], argTypes);
   if (choice.kind !== 'found') {
-    throw new SqlError(
-      choice.kind === 'none' ? '42883' : '42725',
-      `function ${signature} ${choice.kind === 'none' ? 'does not exist' : 'is not unique'}`,
-      {
-        hint:
-          choice.kind === 'none'
-            ? 'No function matches the given name and argument types. ' +
-              'You might need to add explicit type casts.'
-            : 'Could not choose a best candidate function. ' +
-              'You might need to add explicit type casts.',
-      },
-    );
+    const signature = `${name}(${argTypes.map(displayName).join(', ')})`;
+    throw choice.kind === 'none' ? undefinedFunction(signature) : ambiguousFunction(signature);
   }
   const { overload } = choice;
   const ordered = choice.argTypes.map((type, i) => {
@@ -413,60 +403,63 @@ const INTEGER_STATS: Transitions<DecimalStats, number | bigint> = {
   step: (state, value) => DECIMAL_STATS.step(state, decimalOfBigint(BigInt(value)), DECIMAL_ZERO),
 };
 
-define('count', [], INT8, COUNT);
-define('count', ['any'], INT8, COUNT);
-defineSums();
-defineExtremes();
-defineBooleans();
-defineBits(
-  'bit_and',
-  (a, b) => a & b,
-  (a, b) => a & b,
-);
-defineBits(
-  'bit_or',
-  (a, b) => a | b,
-  (a, b) => a | b,
-);
-defineBits(
-  'bit_xor',
-  (a, b) => a ^ b,
-  (a, b) => a ^ b,
-);
-define(
-  'string_agg',
-  [TEXT, TEXT],
-  TEXT,
-  joining<string>((parts) => parts.join('')),
-  NOT_STRICT,
-);
-define(
-  'string_agg',
-  [BYTEA, BYTEA],
-  BYTEA,
-  joining<Uint8Array>((parts) => Buffer.concat(parts)),
-  NOT_STRICT,
-);
-define('array_agg', ['anynonarray'], 'anyarray', ARRAY_AGG_VALUES, NOT_STRICT);
-define('array_agg', ['anyarray'], 'anyarray', ARRAY_AGG_ARRAYS, NOT_STRICT);
-define('json_agg', ['anyelement'], JSON_TYPE, arrayAggregate, NOT_STRICT);
-define('jsonb_agg', ['anyelement'], JSONB, arrayAggregateb, NOT_STRICT);
-define('json_object_agg', ['any', 'any'], JSON_TYPE, objectAggregate, NOT_STRICT);
-define('jsonb_object_agg', ['any', 'any'], JSONB, objectAggregateb, NOT_STRICT);
-defineVariances();
-for (const { aggregates = [] } of FUNCTION_GROUPS) aggregates.forEach(register);
-for (const { name, argTypes, resultType, result } of ORDERED_SETS) {
-  const stepsFor = (): AggregateSteps<unknown> => UNSTEPPED;
-  const ofSorted = { isHypothetical: false, result };
-  register({
-    name,
-    argTypes,
-    resultType,
-    isStrict: true,
-    volatility: 'immutable',
-    stepsFor,
-    ofSorted,
-  });
-}
-define('regr_count', [FLOAT8, FLOAT8], INT8, COUNT);
-for (const [name, steps] of REGRESSION) define(name, [FLOAT8, FLOAT8], FLOAT8, steps);
+const aggregatesByName = lazy(() => {
+  define('count', [], INT8, COUNT);
+  define('count', ['any'], INT8, COUNT);
+  defineSums();
+  defineExtremes();
+  defineBooleans();
+  defineBits(
+    'bit_and',
+    (a, b) => a & b,
+    (a, b) => a & b,
+  );
+  defineBits(
+    'bit_or',
+    (a, b) => a | b,
+    (a, b) => a | b,
+  );
+  defineBits(
+    'bit_xor',
+    (a, b) => a ^ b,
+    (a, b) => a ^ b,
+  );
+  define(
+    'string_agg',
+    [TEXT, TEXT],
+    TEXT,
+    joining<string>((parts) => parts.join('')),
+    NOT_STRICT,
+  );
+  define(
+    'string_agg',
+    [BYTEA, BYTEA],
+    BYTEA,
+    joining<Uint8Array>((parts) => Buffer.concat(parts)),
+    NOT_STRICT,
+  );
+  define('array_agg', ['anynonarray'], 'anyarray', ARRAY_AGG_VALUES, NOT_STRICT);
+  define('array_agg', ['anyarray'], 'anyarray', ARRAY_AGG_ARRAYS, NOT_STRICT);
+  define('json_agg', ['anyelement'], JSON_TYPE, arrayAggregate, NOT_STRICT);
+  define('jsonb_agg', ['anyelement'], JSONB, arrayAggregateb, NOT_STRICT);
+  define('json_object_agg', ['any', 'any'], JSON_TYPE, objectAggregate, NOT_STRICT);
+  define('jsonb_object_agg', ['any', 'any'], JSONB, objectAggregateb, NOT_STRICT);
+  defineVariances();
+  for (const { aggregates = [] } of FUNCTION_GROUPS) aggregates.forEach(register);
+  for (const { name, argTypes, resultType, result } of ORDERED_SETS) {
+    const stepsFor = (): AggregateSteps<unknown> => UNSTEPPED;
+    const ofSorted = { isHypothetical: false, result };
+    register({
+      name,
+      argTypes,
+      resultType,
+      isStrict: true,
+      volatility: 'immutable',
+      stepsFor,
+      ofSorted,
+    });
+  }
+  define('regr_count', [FLOAT8, FLOAT8], INT8, COUNT);
+  for (const [name, steps] of REGRESSION) define(name, [FLOAT8, FLOAT8], FLOAT8, steps);
+  return ENTRIES;
+});

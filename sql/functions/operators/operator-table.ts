@@ -96,9 +96,10 @@ import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import type { InfixOperator, PrefixOperator } from './operator-entry.ts';
 import { infix, prefix, typedInfix } from './operator-entry.ts';
 import type { FormatContext } from '../../types/format-context.ts';
+import { lazy } from '../../../src/base/lazy.ts';
 
-export const BINARY = new Map<string, InfixOperator[]>();
-export const UNARY = new Map<string, PrefixOperator[]>();
+const BINARY = new Map<string, InfixOperator[]>();
+const UNARY = new Map<string, PrefixOperator[]>();
 
 function register<T extends { readonly symbol: string }>(table: Map<string, T[]>, operator: T): T {
   const overloads = table.get(operator.symbol) ?? [];
@@ -407,21 +408,25 @@ function defineIntervals(): void {
   unary('-', [INTERVAL, INTERVAL], (a) => negateInterval(a));
 }
 
-defineComparisons();
-defineIntegers();
-defineFloats();
-defineNumeric();
-defineText();
-defineDates();
-defineIntervals();
-for (const operator of [
-  ...ARRAY_OPERATORS,
-  ...ENUM_OPERATORS,
-  ...CITEXT_OPERATORS,
-  ...JSON_OPERATORS,
-])
-  register(BINARY, operator);
-for (const { operators = [], prefixOperators = [] } of FUNCTION_GROUPS) {
-  for (const operator of operators) register(BINARY, operator);
-  for (const operator of prefixOperators) register(UNARY, operator);
-}
+/** Returns the overloads of each infix and each prefix symbol. */
+export const operatorTable = lazy(() => {
+  defineComparisons();
+  defineIntegers();
+  defineFloats();
+  defineNumeric();
+  defineText();
+  defineDates();
+  defineIntervals();
+  for (const operator of [
+    ...ARRAY_OPERATORS,
+    ...ENUM_OPERATORS,
+    ...CITEXT_OPERATORS,
+    ...JSON_OPERATORS,
+  ])
+    register(BINARY, operator);
+  for (const { operators = [], prefixOperators = [] } of FUNCTION_GROUPS) {
+    for (const operator of operators) register(BINARY, operator);
+    for (const operator of prefixOperators) register(UNARY, operator);
+  }
+  return { binary: BINARY, unary: UNARY };
+});

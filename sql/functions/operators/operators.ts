@@ -11,7 +11,7 @@ import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from '../function-types.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
-import { BINARY, UNARY } from './operator-table.ts';
+import { operatorTable } from './operator-table.ts';
 import { compareRows } from './row-operators.ts';
 import { chooseOverload } from '../resolve-overload.ts';
 import { isUnsupportedGeometryOperator } from '../groups/geometry.ts';
@@ -50,7 +50,7 @@ export function resolveBinary(symbol: string, left: SqlType, right: SqlType): Bi
 
 /** Resolves a prefix operator, such as `-`, `~`, `@` or `|/`. */
 export function resolveUnary(symbol: string, arg: SqlType): UnaryOperator {
-  const entries = UNARY.get(symbol) ?? [];
+  const entries = operatorTable().unary.get(symbol) ?? [];
   const choice = chooseOverload(entries, [arg]);
   if (choice.kind !== 'found') throw noOperator(`${symbol} ${displayName(arg)}`, choice.kind, true);
   const { overload } = choice;
@@ -131,7 +131,7 @@ function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperat
   // Consider hstore operators only where hstore is clearly meant, so that untyped operands resolve as they would
   // without the extension.
   const hasHstore = left.oid === HSTORE_OID || right.oid === HSTORE_OID || symbol === '#=';
-  const entries = (BINARY.get(symbol) ?? []).filter(({ argTypes }) => {
+  const entries = (operatorTable().binary.get(symbol) ?? []).filter(({ argTypes }) => {
     return (
       hasHstore || !argTypes.some((type) => typeof type !== 'string' && type.oid === HSTORE_OID)
     );

@@ -2,7 +2,7 @@
  * Window functions such as `rank`, `lag` and `first_value`. The executor evaluates aggregates over windows itself,
  * because it can reuse work between overlapping frames.
  */
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, ambiguousFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
 import { FLOAT8, INT4, INT8 } from '../../types/sql-type.ts';
@@ -101,9 +101,7 @@ export function resolveWindowFunction(
   if (choice.kind === 'none') return undefined;
   if (choice.kind === 'ambiguous') {
     const signature = `${name}(${given.map(displayName).join(', ')})`;
-    throw new SqlError(SQLSTATE.AMBIGUOUS_FUNCTION, `function ${signature} is not unique`, {
-      hint: 'Could not choose a best candidate function. You might need to add explicit type casts.',
-    });
+    throw ambiguousFunction(signature);
   }
   const { overload, argTypes, declared } = choice;
   return {
