@@ -472,13 +472,15 @@ function joinTexts(
   separator: string,
   ctx: ReadContext,
 ): string {
-  const parts: string[] = [];
+  requireHeap(values.length * separator.length);
+  let joined: string | undefined;
   for (let i = 0; i < values.length; i++) {
     const datum = values[i] ?? null;
-    if (datum !== null) parts.push(must(encoders[i])(datum, ctx));
+    if (datum === null) continue;
+    const text = must(encoders[i])(datum, ctx);
+    joined = joined === undefined ? text : joined + separator + text;
   }
-  requireHeap(parts.length * separator.length);
-  return parts.join(separator);
+  return joined ?? '';
 }
 
 const VARIADIC: readonly FunctionEntry[] = [
