@@ -87,11 +87,23 @@ export function otherEnd({ from, to }: Dependency, id: number): number {
   return from.id === id ? to.id : from.id;
 }
 
+export function distinctEdges(edges: readonly Dependency[]): Dependency[] {
+  const keyOf = ({ from, to, type }: Dependency): string =>
+    `${addressKey(from)} ${addressKey(to)} ${type}`;
+  return [...new Map(edges.map((edge) => [keyOf(edge), edge])).values()];
+}
+
+export function addressKey({ kind, id, part }: Address): string {
+  return `${kind} ${id} ${part}`;
+}
+
 type StoredAddress = Parameters<typeof addressAt>;
 
 export function encodeDependencies(edges: readonly Dependency[]): string {
   const stored = ({ kind, id, part }: Address): StoredAddress => [kind, id, part];
-  return JSON.stringify(edges.map(({ from, to, type }) => [stored(from), stored(to), type]));
+  return JSON.stringify(
+    distinctEdges(edges).map(({ from, to, type }) => [stored(from), stored(to), type]),
+  );
 }
 
 export function decodeDependencies(text: string): Dependency[] {

@@ -43,7 +43,9 @@ export function graphRowsOf(
   const byOther = new Map<number, Dependency[]>();
   for (const edge of edges) {
     const other = otherEnd(edge, id);
-    if (other !== id) byOther.set(other, [...(byOther.get(other) ?? []), edge]);
+    if (other === id) continue;
+    if (!byOther.has(other)) byOther.set(other, []);
+    must(byOther.get(other)).push(edge);
   }
   for (const [other, shared] of byOther)
     rows.set(keys.dependency('dependencies', other, id), encodeDependencies(shared));

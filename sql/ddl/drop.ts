@@ -5,7 +5,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Address, Dependency, DependencyType } from '../catalog/dependencies.ts';
-import { addressAt, addressOf, isSameAddress } from '../catalog/dependencies.ts';
+import { addressAt, addressKey, addressOf, isSameAddress } from '../catalog/dependencies.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { edgesAround } from './dependency-graph.ts';
@@ -79,10 +79,6 @@ function needsCascade({ reasons }: Target): boolean {
   return [...reasons].every((reason) => reason === 'normal' || reason === 'owner');
 }
 
-function keyOf({ kind, id, part }: Address): string {
-  return `${kind} ${id} ${part}`;
-}
-
 /** A depth-first search for everything that must be dropped with the named objects. */
 class DependentSearch {
   readonly #editor: SchemaEditor;
@@ -105,7 +101,7 @@ class DependentSearch {
   }
 
   includes(address: Address): boolean {
-    return this.#reached.has(keyOf(address)) || this.#isColumnOfWhole(address);
+    return this.#reached.has(addressKey(address)) || this.#isColumnOfWhole(address);
   }
 
   #isColumnOfWhole({ kind, id }: Address): boolean {
@@ -114,7 +110,7 @@ class DependentSearch {
 
   *#visit(address: Address, reasons: readonly Reason[], cause: Target | undefined): Steps<void> {
     const editor = this.#editor;
-    for (const reason of reasons) this.#reached.get(keyOf(address))?.reasons.add(reason);
+    for (const reason of reasons) this.#reached.get(addressKey(address))?.reasons.add(reason);
     const object = this.includes(address) ? undefined : yield* editor.object(address);
     if (object === undefined) return;
     yield* editor.ports.yieldIfDue();
@@ -144,7 +140,7 @@ class DependentSearch {
     }
 
     const target = { ...object, reasons: new Set(reasons), cause, original, isWhole };
-    this.#reached.set(keyOf(address), target);
+    this.#reached.set(addressKey(address), target);
     if (isWhole) this.#wholes.add(address.id);
     for (const { from, type } of yield* this.#newestFirst(edges.filter(({ to }) => isOwn(to))))
       yield* this.#visit(from, [type], target);

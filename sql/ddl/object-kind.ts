@@ -98,7 +98,7 @@ export function describeObject(editor: SchemaEditor, { kind, value }: CatalogObj
 
 const references = new WeakMap<Descriptor, readonly Dependency[]>();
 
-/** Returns the edges that a descriptor declares, without duplicates. */
+/** Returns the edges that a descriptor declares. An edge may occur more than once. */
 export function referencesOf(
   kinds: ObjectKinds,
   descriptor: Descriptor | undefined,
@@ -106,10 +106,7 @@ export function referencesOf(
   if (descriptor === undefined || !isOwnable(descriptor)) return [];
   let edges = references.get(descriptor);
   if (edges === undefined) {
-    const keyOf = ({ from, to, type }: Dependency): string =>
-      `${from.kind} ${from.id} ${from.part} ${to.kind} ${to.id} ${to.part} ${type}`;
-    const all = kindOfDescriptor(kinds, descriptor).references(descriptor);
-    edges = [...new Map(all.map((edge) => [keyOf(edge), edge])).values()];
+    edges = kindOfDescriptor(kinds, descriptor).references(descriptor);
     references.set(descriptor, edges);
   }
   return edges;

@@ -1,6 +1,8 @@
 /** Tests that the rebuild of the dependency graph is atomic, wherever a crash interrupts it. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
 import { must } from '../../src/base/assert.ts';
+import { SINCE } from '../../src/base/version.ts';
 import { removeDependencyGraph } from '../support/older-catalog.ts';
 import { Setting } from './setting.ts';
 
@@ -10,6 +12,10 @@ const STEP_MS = 2;
 it.each(['gateway', 'leader'])(
   'survives a crash of the %s at any point of the rebuild',
   async (victim) => {
+    // The nodes must expect schema changes by an older release.
+    vi.spyOn(ClusterKvClient.prototype, 'clusterVersion').mockReturnValue(
+      SINCE.dependencyGraph - 1,
+    );
     const setting = await Setting.start(21);
     const { world, cluster } = setting;
     const run = async (id: number, text: string): Promise<string> => {

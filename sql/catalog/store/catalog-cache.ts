@@ -25,6 +25,8 @@ export class CatalogCache {
   /** The OID of the database. */
   readonly database: number;
   readonly keys: DatabaseKeys;
+  /** True once the database's dependency graph is known to be final. It then stays so (schema-version.ts). */
+  isGraphFinal = false;
   readonly decoded = new DecodedDescriptors();
   readonly #byId = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();

@@ -140,7 +140,6 @@ export class TxnCatalog {
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #isAtSnapshot = false;
-  #isGraphFinal = false;
   /** True if the transaction reads AS OF SYSTEM TIME. */
   readonly #isHistorical: boolean;
   /** Caches the descriptors that were read or written within the transaction. */
@@ -510,14 +509,15 @@ export class TxnCatalog {
    * schema change by an older node aborts this transaction instead of going unnoticed.
    */
   *graphState(keys = this.keys): Steps<GraphState> {
-    if (this.#isGraphFinal && keys === this.keys) return 'final';
+    if (this.#cache.isGraphFinal && keys === this.keys) return 'final';
     const { readCount } = this.#txn;
     const version = yield* wait(this.#txn.get(keys.key('version'), undefined));
     const state =
       version === undefined ? yield* this.#initialGraphState(keys) : graphStateOf(version);
     if (state !== 'final') return state;
     this.#txn.forgetReads({ readCount });
-    if (keys === this.keys) this.#isGraphFinal = true;
+    // The transaction's own stamp does not count, because it may be rolled back.
+    if (keys === this.keys && !this.#hasChanged) this.#cache.isGraphFinal = true;
     return state;
   }
 
@@ -680,7 +680,7 @@ export class TxnCatalog {
     this.#dropped = mark.dropped;
     this.#writes = mark.writes;
     this.#hasChanged = mark.hasChanged;
-    this.#isGraphFinal = false;
+
     this.refresh();
   }
 

@@ -6,6 +6,7 @@ import type {
   Dependency,
   DependencyType,
 } from '../../catalog/dependencies.ts';
+import { distinctEdges } from '../../catalog/dependencies.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
 import { namedIndexes } from '../../catalog/descriptors.ts';
 import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named-relations.ts';
@@ -62,7 +63,7 @@ function* declaredRows(
     type === 'normal' &&
     holder.kind === 'table' &&
     holder.foreignKeys.some(({ oid }) => oid === from.part);
-  for (const edge of referencesOf(KINDS, holder)) {
+  for (const edge of distinctEdges(referencesOf(KINDS, holder))) {
     if (LETTERS[edge.type] !== undefined && !isOfKey(edge))
       yield depends(shown(edge.from), shown(edge.to), edge.type);
   }

@@ -118,7 +118,8 @@ export function onColumnsIn(
   names: readonly string[],
   type: DependencyType,
 ): Dependency[] {
-  return (names.length === 0 ? [] : columnsByName(relation))
+  if (names.length === 0) return [];
+  return columnsByName(relation)
     .filter(({ name }) => names.includes(name))
     .map(({ id }) => dependency(from, addressAt('column', relation.id, id), type));
 }

@@ -137,13 +137,7 @@ export function checkInheritedPartsKept(
   }
   for (const index of namedIndexes(parent)) {
     const lost = isLost(namedIndexes, ({ parentOid }) => parentOid === index.oid);
-    if (lost?.isConstraint === true) throw inherited(lost.name);
-    if (lost === undefined) continue;
-    throw new SqlError(
-      SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,
-      `cannot drop index ${lost.name} because index ${index.name} requires it`,
-      { hint: `You can drop index ${index.name} instead.` },
-    );
+    if (lost !== undefined) throw inherited(lost.name);
   }
 }
 
