@@ -9,7 +9,6 @@ import type { SqlState } from '../errors/sqlstate.ts';
 import type { SchemaRows } from '../exec/tables/schema-rows.ts';
 import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
 import type { SchemaExpressions } from '../plan/schema-expressions.ts';
-import type { NamedBuild } from '../objects/table/indexes/index-build.ts';
 import type { ObjectIds } from './object-ids.ts';
 
 /** The role whose privileges apply to a statement. */
@@ -19,6 +18,13 @@ export interface ActingUser {
   readonly sessionOid: number;
   /** The user name that the client sent at login. There may be no role with this name. */
   readonly login: string;
+}
+
+/** An index that is to be backfilled, with its name for messages. */
+export interface NamedBuild {
+  readonly tableId: number;
+  readonly indexId: number;
+  readonly name: string;
 }
 
 export interface SchemaPorts {

@@ -1,11 +1,15 @@
 /** Looks up built-in objects by name, such as languages, tablespaces and access methods. */
+import { CLASS } from '../catalog/system/oids.ts';
+import {
+  accessMethodRows,
+  languageRows,
+  tablespaceRows,
+} from '../catalog/system/server-objects.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import { collationRows } from '../catalog/system/type-rows.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
-import { CLASS } from '../catalog/system/oids.ts';
-import { accessMethodRows, languageRows, tablespaceRows } from '../pg-catalog/rows/server-rows.ts';
-import type { SystemRow } from '../catalog/system/system-row.ts';
-import { collationRows } from '../catalog/system/type-rows.ts';
 
 interface Kind {
   readonly catalog: number;

@@ -8,6 +8,11 @@ import { asRelation } from '../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { builtInRangeRows, userRangeRows } from '../catalog/system/range-rows.ts';
+import {
+  accessMethodRows,
+  languageRows,
+  tablespaceRows,
+} from '../catalog/system/server-objects.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import {
   builtInTypeRows,
@@ -19,6 +24,10 @@ import {
   operatorFamilyRows,
 } from '../catalog/system/type-rows.ts';
 import { commentsIn, descriptionRows, sharedDescriptionRows } from './comments.ts';
+import { functionRows } from './deparse/function-texts.ts';
+import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
+import type { RelationFacts } from './relation-facts.ts';
+import { relationFacts } from './relation-facts.ts';
 import {
   extensionMemberRows,
   otherDependencyRows,
@@ -27,13 +36,9 @@ import {
   typeDependencyRows,
 } from './rows/dependency-rows.ts';
 import { aggregateRows, userCastRows, userOperatorRows } from './rows/derived-rows.ts';
-import { functionRows } from './deparse/function-texts.ts';
 import { inheritanceRows, partitionedTableRows } from './rows/inheritance-rows.ts';
-import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
 import { otherClassRows, otherFamilyRows } from './rows/operator-class-rows.ts';
 import { policyRows } from './rows/policy-rows.ts';
-import type { RelationFacts } from './relation-facts.ts';
-import { relationFacts } from './relation-facts.ts';
 import {
   classRows,
   columnRows,
@@ -53,7 +58,6 @@ import {
   roleSettingRows,
 } from './rows/role-rows.ts';
 import { routineRows } from './rows/routine-rows.ts';
-import type { SchemaSnapshot } from './schema-snapshot.ts';
 import {
   configurationRows,
   dictionaryRows,
@@ -61,14 +65,7 @@ import {
   parserRows,
   templateRows,
 } from './rows/search-rows.ts';
-import {
-  accessMethodRows,
-  databaseRows,
-  extensionRows,
-  languageRows,
-  schemaRows,
-  tablespaceRows,
-} from './rows/server-rows.ts';
+import { databaseRows, extensionRows, schemaRows } from './rows/server-rows.ts';
 import { columnGroupRows } from './rows/statistics-rows.ts';
 import { triggerConstraintRows, triggerRows } from './rows/trigger-rows.ts';
 import {
@@ -77,6 +74,7 @@ import {
   domainConstraintRows,
   typePart,
 } from './rows/user-type-rows.ts';
+import type { SchemaSnapshot } from './schema-snapshot.ts';
 
 export interface TablePart {
   /** The object that the rows are built from. Its identity is the cache key, and is unique within a table. */

@@ -1,13 +1,13 @@
 /** Describes built-in functions as PostgreSQL does, both as `pg_proc` rows and as CREATE FUNCTION statements. */
-import { quoteIdentifier } from '../../parser/print/print.ts';
-import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
+import { lazy } from '../../../src/base/lazy.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { NamedFunction } from '../../catalog/system/function-rows.ts';
 import { allFunctions } from '../../catalog/system/function-rows.ts';
 import { ownedColumnsOf } from '../../catalog/system/owned-columns.ts';
+import { LANGUAGE_OIDS } from '../../catalog/system/server-objects.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
-import { LANGUAGE_OIDS } from '../rows/server-rows.ts';
-import { lazy } from '../../../src/base/lazy.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
+import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
 import FUNCTIONS from '../data/function-sources.json' with { type: 'json' };
 
 /** The source of a signature such as `abs(int4)`: a C function name such as `int4abs`, or a body with `RETURN`. */

@@ -8,6 +8,11 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { inputTypes } from '../../catalog/routines/routines.ts';
 import { functionWithOid } from '../../catalog/system/function-rows.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
+import {
+  accessMethodRows,
+  languageRows,
+  tablespaceRows,
+} from '../../catalog/system/server-objects.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { definitionOf, kindOf } from '../../catalog/tables/table-kinds.ts';
 import { SYSTEM_COLLATIONS } from '../../catalog/types/collations.ts';
@@ -31,12 +36,7 @@ import {
 import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
 import { policiesOf } from '../rows/policy-rows.ts';
-import {
-  accessMethodRows,
-  databaseRows,
-  languageRows,
-  tablespaceRows,
-} from '../rows/server-rows.ts';
+import { databaseRows } from '../rows/server-rows.ts';
 import { columnGroupWith } from '../rows/statistics-rows.ts';
 import type { Relation, SchemaSnapshot } from '../schema-snapshot.ts';
 import { indexesOf } from '../table-parts.ts';

@@ -13,6 +13,7 @@ import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
+import { LANGUAGE_OIDS } from '../../catalog/system/server-objects.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
@@ -24,7 +25,6 @@ import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
 import type { RelationFacts } from '../relation-facts.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 import { TEMPLATE_OIDS } from './search-rows.ts';
-import { LANGUAGE_OIDS } from './server-rows.ts';
 
 /** The values of `deptype`. PostgreSQL has no counterpart of embedded copies. */
 const LETTERS: Readonly<Record<DependencyType, string | undefined>> = {

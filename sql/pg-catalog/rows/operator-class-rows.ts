@@ -18,10 +18,6 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASSES, operatorClassOf } from '../../catalog/system/type-facts.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 
-export function* indexMethodRows(): Iterable<SystemRow> {
-  for (const [amname, oid] of Object.entries(METHOD_OIDS)) yield { oid, amname, amtype: 'i' };
-}
-
 function isListedElsewhere({ method, name }: OperatorClass): boolean {
   return method === 'btree' && OPERATOR_CLASSES.some(([, other]) => other === name);
 }

@@ -3,14 +3,14 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { inputTypes } from '../../catalog/routines/routines.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import { ownedColumns } from '../../catalog/system/owned-columns.ts';
+import { LANGUAGE_OIDS } from '../../catalog/system/server-objects.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
-import { namedPart } from '../../types/user-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isArrayType, typeOid } from '../../types/sql-type.ts';
 import { catalogNameOf } from '../../types/type-registry.ts';
-import type { SchemaSnapshot } from '../schema-snapshot.ts';
-import { LANGUAGE_OIDS } from './server-rows.ts';
+import { namedPart } from '../../types/user-types.ts';
 import { deparseParameterDefault } from '../deparse/deparse-expressions.ts';
+import type { SchemaSnapshot } from '../schema-snapshot.ts';
 
 const MODES = { in: 'i', out: 'o', inout: 'b', variadic: 'v', table: 't' } as const;
 /** OIDs of `anyelement` and `anycompatible`, the element types of `anyarray` and `anycompatiblearray`. */

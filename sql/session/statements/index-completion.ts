@@ -4,17 +4,17 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { NamedBuild } from '../../objects/table/indexes/index-build.ts';
-import { BuildLock, abandonIndex, publishIndex } from '../../objects/table/indexes/index-build.ts';
 import { newestById } from '../../catalog/store/txn-catalog.ts';
+import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { fillIndex } from '../../exec/indexes/index-filler.ts';
 import type { IndexCodec } from '../../exec/tables/table-codec.ts';
-import { execPorts } from '../run/execution.ts';
-import type { SessionContext, SessionWith } from '../state/session-context.ts';
+import { BuildLock, abandonIndex, publishIndex } from '../../objects/table/indexes/index-build.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import { execPorts } from '../run/execution.ts';
 import type { RunMode } from '../run/job.ts';
+import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import { commitBlock } from './transaction-statements.ts';
 
 /** Interval at which the build lock is renewed, in case it was lost in a leader failure. */

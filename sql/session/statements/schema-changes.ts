@@ -1,17 +1,17 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
 import type { Steps } from '../../../src/base/steps.ts';
 import { rebuildGraphIfStale } from '../../ddl/dependency-graph.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import type { Notice } from '../../errors/notice.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { noParameter } from '../../parser/parse.ts';
-import type { NamedBuild } from '../../objects/table/indexes/index-build.ts';
 import { propagateToChildren } from '../../objects/table/partitions/inheritance-propagation.ts';
-import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { noParameter } from '../../parser/parse.ts';
+import { sequenceNames } from '../catalog/table-lookup.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { sequenceNames } from '../catalog/table-lookup.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { completeIndex } from './index-completion.ts';
 import { makeEditor } from './session-editor.ts';

@@ -31,10 +31,6 @@ import { KINDS } from '../../all-kinds.ts';
 import { ObjectIds } from '../../../ddl/object-ids.ts';
 import { SchemaEditor } from '../../../ddl/schema-editor.ts';
 
-export interface NamedBuild extends IndexBuild {
-  readonly name: string;
-}
-
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
