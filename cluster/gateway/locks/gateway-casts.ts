@@ -29,6 +29,8 @@ export class GatewayCasts {
     this.#self = self;
     this.#transport = transport;
     transport.register(MESSAGES.deadlockRelay, ({ lockId, method, body }) => {
+      // A later release may relay a message that this one does not know.
+      if (!Object.hasOwn(BY_NAME, method)) return;
       // A message is relayed only once. A lost message is sent again in a later round.
       this.#deliver(txnNode(lockId as TxnId), method, body);
     });

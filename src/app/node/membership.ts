@@ -139,6 +139,11 @@ export class Membership {
 
   start(): void {
     this.#ports.membership.onChange(() => this.#advanceVersion());
+    // A peer that was unreachable may have missed a rise of the cluster version.
+    this.#ports.transport.onPeerChange((peer, isUp) => {
+      const known = this.#announcements.get(peer)?.versions?.cluster;
+      if (isUp && known !== undefined && known < this.#appliedVersion) this.#announce(peer, false);
+    });
     this.#advanceVersion();
     // The two loops must be independent. A rebuild step may wait for peers whose messages are ignored until they have
     // answered an announcement.
@@ -302,7 +307,7 @@ export class Membership {
   /** Recomputes the cluster version, and applies, stores and spreads a rise. */
   #advanceVersion(): void {
     const { version, onVersion, env } = this.#ports;
-    // The membership record of any other node may be that of a lost or outdated directory.
+    // The membership record of a node that does not vote may be that of a lost or outdated directory.
     if (this.isVotingMember) version.advance();
     const clusterVersion = version.current;
     if (clusterVersion > this.#appliedVersion) onVersion(clusterVersion);

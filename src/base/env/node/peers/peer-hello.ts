@@ -17,7 +17,7 @@ const REFUSAL = 'refused';
 const UNPRINTABLE = /\p{C}/gu;
 
 export interface Hello {
-  /** The cluster version as the sender knows it. A node of an older release refuses the hello. */
+  /** The cluster version as the sender knows it. A node whose release is below it refuses the hello. */
   readonly protocol: number;
   readonly clusterId: string;
   /** The sender's node id as written, which may not be that of a member. */
