@@ -1,4 +1,4 @@
-// Rules for which modules may import which. Type-only imports count too, except in the rules for cycles and SQL layers.
+// Rules for which modules may import which. Type-only imports count too, except in the rule for cycles.
 const only = (name, from, to) => ({
   name,
   severity: 'error',
@@ -9,7 +9,7 @@ const only = (name, from, to) => ({
 /** The basic types and helpers in `src/base`, without the ports and the key-value interface. */
 const BASICS = 'src/base/(?!env/|kv/)';
 
-/** The layers of `sql`, from the bottom up. A layer may import only types from the layers above it. */
+/** The layers of `sql`, from the bottom up. A layer imports nothing from those above it, not even types. */
 const SQL_LAYERS = [
   'errors',
   'parser',
@@ -36,10 +36,7 @@ const sqlLayers = SQL_LAYERS.slice(0, -1).map((layer, i) => ({
   name: `sql-${layer}-knows-what-is-below`,
   severity: 'error',
   from: { path: `^sql/${layer}/` },
-  to: {
-    path: `^sql/(${SQL_LAYERS.slice(i + 1).join('|')})/`,
-    dependencyTypesNot: ['type-only'],
-  },
+  to: { path: `^sql/(${SQL_LAYERS.slice(i + 1).join('|')})/` },
 }));
 
 module.exports = {
@@ -125,6 +122,12 @@ module.exports = {
       `^(${BASICS}|src/base/kv/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
     ),
     ...sqlLayers,
+    {
+      name: 'every-sql-folder-has-a-layer',
+      severity: 'error',
+      from: {},
+      to: { path: '^sql/', pathNot: `^sql/(${SQL_LAYERS.join('|')})/` },
+    },
     {
       name: 'only-stemmers-and-compression-are-loaded-late',
       severity: 'error',

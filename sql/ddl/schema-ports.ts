@@ -10,6 +10,11 @@ import type { SchemaRows } from '../exec/tables/schema-rows.ts';
 import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
 import type { SchemaExpressions } from '../plan/schema-expressions.ts';
 import type { ObjectIds } from './object-ids.ts';
+import type { IndexBuild } from '../exec/indexes/index-filler.ts';
+
+export interface NamedBuild extends IndexBuild {
+  readonly name: string;
+}
 
 /** The role whose privileges apply to a statement. */
 export interface ActingUser {

@@ -1,10 +1,6 @@
 /** Looks up built-in objects by name, such as languages, tablespaces and access methods. */
 import { CLASS } from '../catalog/system/oids.ts';
-import {
-  accessMethodRows,
-  languageRows,
-  tablespaceRows,
-} from '../catalog/system/server-objects.ts';
+import { accessMethodRows, languageRows, tablespaceRows } from '../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { collationRows } from '../catalog/system/type-rows.ts';
 import { SqlError } from '../errors/sql-error.ts';

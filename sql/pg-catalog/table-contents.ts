@@ -8,11 +8,7 @@ import { asRelation } from '../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { builtInRangeRows, userRangeRows } from '../catalog/system/range-rows.ts';
-import {
-  accessMethodRows,
-  languageRows,
-  tablespaceRows,
-} from '../catalog/system/server-objects.ts';
+import { accessMethodRows, languageRows, tablespaceRows } from '../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import {
   builtInTypeRows,

@@ -4,7 +4,7 @@ import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { NamedFunction } from '../../catalog/system/function-rows.ts';
 import { allFunctions } from '../../catalog/system/function-rows.ts';
 import { ownedColumnsOf } from '../../catalog/system/owned-columns.ts';
-import { LANGUAGE_OIDS } from '../../catalog/system/server-objects.ts';
+import { LANGUAGE_OIDS } from '../../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';

@@ -12,7 +12,7 @@ import {
   accessMethodRows,
   languageRows,
   tablespaceRows,
-} from '../../catalog/system/server-objects.ts';
+} from '../../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { definitionOf, kindOf } from '../../catalog/tables/table-kinds.ts';
 import { SYSTEM_COLLATIONS } from '../../catalog/types/collations.ts';

@@ -13,7 +13,7 @@ import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
-import { LANGUAGE_OIDS } from '../../catalog/system/server-objects.ts';
+import { LANGUAGE_OIDS } from '../../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';

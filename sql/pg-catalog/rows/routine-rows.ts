@@ -3,7 +3,7 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { inputTypes } from '../../catalog/routines/routines.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import { ownedColumns } from '../../catalog/system/owned-columns.ts';
-import { LANGUAGE_OIDS } from '../../catalog/system/server-objects.ts';
+import { LANGUAGE_OIDS } from '../../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isArrayType, typeOid } from '../../types/sql-type.ts';

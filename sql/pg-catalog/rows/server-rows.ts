@@ -3,7 +3,7 @@ import { databasesOf } from '../../catalog/roles/databases.ts';
 import { ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { ownedColumnsOf } from '../../catalog/system/owned-columns.ts';
-import { DEFAULT_TABLESPACE } from '../../catalog/system/server-objects.ts';
+import { DEFAULT_TABLESPACE } from '../../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { EXTENSIONS } from '../../objects/extension/extensions.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';

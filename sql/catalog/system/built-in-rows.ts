@@ -1,0 +1,29 @@
+/** The rows of the built-in tablespaces, access methods and languages. */
+import { OWNER } from './oids.ts';
+import type { SystemRow } from './system-row.ts';
+import { METHOD_OIDS } from '../tables/operator-classes.ts';
+
+export const DEFAULT_TABLESPACE = 1663;
+
+export function* tablespaceRows(): Iterable<SystemRow> {
+  yield { oid: DEFAULT_TABLESPACE, spcname: 'pg_default', spcowner: OWNER };
+  yield { oid: 1664, spcname: 'pg_global', spcowner: OWNER };
+}
+
+export function* accessMethodRows(): Iterable<SystemRow> {
+  yield { oid: 2, amname: 'heap', amtype: 't' };
+  yield* indexMethodRows();
+}
+
+export const LANGUAGE_OIDS = { internal: 12, sql: 14, plpgsql: 13563 } as const;
+
+export function* languageRows(): Iterable<SystemRow> {
+  for (const [lanname, oid] of Object.entries(LANGUAGE_OIDS)) {
+    const [lanispl, lanpltrusted] = [lanname === 'plpgsql', lanname !== 'internal'];
+    yield { oid, lanname, lanowner: OWNER, lanispl, lanpltrusted };
+  }
+}
+
+function* indexMethodRows(): Iterable<SystemRow> {
+  for (const [amname, oid] of Object.entries(METHOD_OIDS)) yield { oid, amname, amtype: 'i' };
+}
