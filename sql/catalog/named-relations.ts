@@ -74,8 +74,11 @@ export function relationTextsOf(holder: Holder): ReadonlySet<string> {
     holder.kind === 'type'
       ? { columns: holder.domain && [holder.domain], checks: holder.domain?.checks }
       : { checks: undefined, ...holder };
-  const all = [...columns.map(({ defaultSql }) => defaultSql), ...checks.map(({ sql }) => sql)];
-  return new Set(all.flatMap(relationTextsIn));
+  const found = new Set<string>();
+  for (const { defaultSql } of columns)
+    for (const text of relationTextsIn(defaultSql)) found.add(text);
+  for (const { sql } of checks) for (const text of relationTextsIn(sql)) found.add(text);
+  return found;
 }
 
 /** Returns the schemas in which to look for the name in a string. Only early releases stored unqualified names. */

@@ -110,8 +110,11 @@ class DependentSearch {
 
   *#visit(address: Address, reasons: readonly Reason[], cause: Target | undefined): Steps<void> {
     const editor = this.#editor;
-    for (const reason of reasons) this.#reached.get(addressKey(address))?.reasons.add(reason);
-    const object = this.includes(address) ? undefined : yield* editor.object(address);
+    const key = addressKey(address);
+    const reached = this.#reached.get(key);
+    for (const reason of reasons) reached?.reasons.add(reason);
+    if (reached !== undefined || this.#isColumnOfWhole(address)) return;
+    const object = yield* editor.object(address);
     if (object === undefined) return;
     yield* editor.ports.yieldIfDue();
     const holder = yield* editor.descriptor(address.id);
@@ -139,8 +142,9 @@ class DependentSearch {
       if (this.includes(owner)) return yield* this.#visit(address, reasons, cause);
     }
 
-    const target = { ...object, reasons: new Set(reasons), cause, original, isWhole };
-    this.#reached.set(addressKey(address), target);
+    const { kind, value } = object;
+    const target = { address, kind, value, reasons: new Set(reasons), cause, original, isWhole };
+    this.#reached.set(key, target);
     if (isWhole) this.#wholes.add(address.id);
     for (const { from, type } of yield* this.#newestFirst(edges.filter(({ to }) => isOwn(to))))
       yield* this.#visit(from, [type], target);

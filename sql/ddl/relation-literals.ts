@@ -21,6 +21,7 @@ import type { Found } from './schema-names.ts';
  * path.
  */
 export function* withQualifiedStrings(editor: SchemaEditor, written: Expr): Steps<Expr> {
+  if (relationLiteralsIn(written).size === 0) return written;
   const expr = structuredClone(written);
   for (const literal of relationLiteralsIn(expr)) {
     const found = yield* relationNamedBy(editor, literal);
@@ -42,7 +43,10 @@ export function* qualifiedDefault(editor: SchemaEditor, expr: Expr): Steps<Expr>
       throw undefinedTable(plainName(literal.value));
     });
   }
-  return yield* withQualifiedStrings(editor, withoutCasts(expr, sequences) as Expr);
+  return yield* withQualifiedStrings(
+    editor,
+    sequences.size === 0 ? expr : (withoutCasts(expr, sequences) as Expr),
+  );
 }
 
 function relationNamedBy(

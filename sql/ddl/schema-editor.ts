@@ -97,7 +97,10 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
    */
   *newObjectId(schema?: string): Steps<number> {
     const { catalog, objectIds } = this.ports;
-    return schema === TEMPORARY_SCHEMA ? catalog.newTemporaryId() : yield* wait(objectIds.next());
+    if (schema === TEMPORARY_SCHEMA) return catalog.newTemporaryId();
+    const id = yield* wait(objectIds.next());
+    catalog.noteNewId(id);
+    return id;
   }
 
   /** Locks the table against other writers until the transaction ends. Readers are not blocked. */
@@ -119,7 +122,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const before = yield* catalog.descriptorInTxn(id);
     const known = before?.kind === 'table' ? before : undefined;
     const isAltered = known !== undefined && changed.kind === 'table';
-    if (isAltered && !isSameShape(known, changed) && this.ports.isChanging(id))
+    if (isAltered && this.ports.isChanging(id) && !isSameShape(known, changed))
       this.requireNotInUse(changed, 'alter');
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.

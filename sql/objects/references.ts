@@ -32,12 +32,14 @@ import { partsOf, userTypeName } from '../types/user-types.ts';
 
 /** Returns the edges to the user-defined types in `types`, and to the routines whose signatures are among them. */
 export function onTypes(from: Address, types: readonly SqlType[] = []): Dependency[] {
-  return types.flatMap((type) => {
-    if (isSignature(type)) return dependency(from, addressAt('routine', type.routine.id));
+  const edges: Dependency[] = [];
+  for (const type of types) {
     const id = enumOidOf(typeOid(type));
-    if (id < FIRST_OBJECT_ID) return [];
-    return dependency(from, addressAt(id === typeOid(type) ? 'type' : 'array type', id));
-  });
+    if (isSignature(type)) edges.push(dependency(from, addressAt('routine', type.routine.id)));
+    else if (id >= FIRST_OBJECT_ID)
+      edges.push(dependency(from, addressAt(id === typeOid(type) ? 'type' : 'array type', id)));
+  }
+  return edges;
 }
 
 /**
@@ -49,10 +51,11 @@ export function onTypesTransitively(
   sql: string | undefined,
   types: readonly SqlType[] = [],
 ): Dependency[] {
+  if (sql === undefined || !types.some(isSignature)) return onTypes(from, types);
   const ofBodies = routinesAmong(types.filter(isSignature)).flatMap(
     (each) => resolvedBodyOf(each)?.uses ?? [],
   );
-  if (sql === undefined || ofBodies.length === 0) return onTypes(from, types);
+  if (ofBodies.length === 0) return onTypes(from, types);
   const expr = parseExpression(sql);
   const names = new Set([...callsIn(expr), ...typeNamesIn(expr)].map(({ name }) => name));
   const isOnlyOfBody = (type: SqlType): boolean => {

@@ -88,10 +88,13 @@ export function partsOf(type: SqlType): readonly SqlType[] {
 
 /** Returns the user-defined types among `types` and nested in them, outermost first. */
 export function userTypesIn(types: readonly SqlType[]): SqlType[] {
-  return types.flatMap((type) => [
-    ...(userTypeName(type) === undefined ? [] : [type]),
-    ...userTypesIn(partsOf(type)),
-  ]);
+  const found: SqlType[] = [];
+  const visit = (type: SqlType): void => {
+    if (userTypeName(type) !== undefined) found.push(type);
+    partsOf(type).forEach(visit);
+  };
+  types.forEach(visit);
+  return found;
 }
 
 export function embedsType(type: SqlType, oid: number): boolean {

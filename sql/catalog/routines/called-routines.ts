@@ -42,9 +42,13 @@ function routineOf(signature: Signature): RoutineDescriptor {
 
 /** Returns the routines embedded in `types`, including those that nested domains call. */
 export function routinesAmong(types: readonly SqlType[]): RoutineDescriptor[] {
-  return types.flatMap((type) =>
-    isSignature(type) ? routineOf(type) : routinesAmong(partsOf(type)),
-  );
+  const found: RoutineDescriptor[] = [];
+  const visit = (type: SqlType): void => {
+    if (isSignature(type)) found.push(routineOf(type));
+    else partsOf(type).forEach(visit);
+  };
+  types.forEach(visit);
+  return found;
 }
 
 export function routinesOf(types: readonly SqlType[]): NonNullable<CatalogNames['routines']> {

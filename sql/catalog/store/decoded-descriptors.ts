@@ -1,4 +1,4 @@
-/** Remembers decoded descriptors, so that reading the whole catalog again decodes only those that have changed. */
+/** Remembers decoded descriptors, so that reading them again decodes only those that have changed. */
 import type { KvRow } from '../../../src/base/kv/kv-client.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';

@@ -81,14 +81,7 @@ export interface NameEntry {
 }
 
 export function encodeDescriptor(descriptor: Descriptor): Uint8Array {
-  const text = JSON.stringify(
-    { format: formatOf(descriptor), descriptor },
-    function (this: unknown, key, value) {
-      if (typeof value === 'bigint' && key !== 'missing') return { bigint: value.toString() };
-      if (key === 'missing') return encodeMissing((this as ColumnDescriptor).type, this);
-      return value as unknown;
-    },
-  );
+  const text = JSON.stringify({ format: formatOf(descriptor), descriptor: storedForm(descriptor) });
   return Buffer.from(text, 'utf8');
 }
 
@@ -96,9 +89,7 @@ export function encodeDescriptor(descriptor: Descriptor): Uint8Array {
  * Decodes a descriptor. Fails with XX000 if a newer version wrote it in an unknown format. Other objects remain usable.
  */
 export function decodeDescriptor(bytes: Uint8Array): Descriptor {
-  const parsed: unknown = JSON.parse(Buffer.from(bytes).toString('utf8'), function (_key, value) {
-    return revive(value);
-  });
+  const parsed = revive(JSON.parse(Buffer.from(bytes).toString('utf8')));
   const { format, descriptor } = parsed as { format: number; descriptor: Descriptor };
   if (format < FORMAT || format > FORMAT_WITH_INHERITANCE)
     throw internalError(`descriptor has unknown format ${format}`);
@@ -187,9 +178,27 @@ export function decodeName(bytes: Uint8Array): NameEntry {
   return { kind: kind as NameEntry['kind'], id: Number(id) };
 }
 
-function encodeMissing(type: SqlType, holder: unknown): string | null {
-  // Read the value from its holder, because `JSON.stringify` applies `toJSON` before it passes a value to the replacer.
-  const { missing } = holder as { missing: Datum };
+/**
+ * Replaces the values that JSON cannot hold, and copies only the objects that contain one. This and `revive` walk the
+ * tree themselves, because a callback makes `JSON.stringify` and `JSON.parse` several times slower.
+ */
+function storedForm(value: unknown): unknown {
+  if (typeof value === 'bigint') return { bigint: value.toString() };
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) {
+    const items = value.map(storedForm);
+    return items.every((item, i) => item === value[i]) ? value : items;
+  }
+  let fields = value as Record<string, unknown>;
+  for (const key in value) {
+    const field = fields[key];
+    const stored = key === 'missing' ? encodeMissing(value as ColumnDescriptor) : storedForm(field);
+    if (stored !== field) fields = { ...fields, [key]: stored };
+  }
+  return fields;
+}
+
+function encodeMissing({ type, missing }: ColumnDescriptor): string | null {
   if (missing === null) return null;
   const encode = compileRowEncoder([{ id: 1, type }], [0]);
   return encode([missing]).toString('base64');
@@ -197,6 +206,12 @@ function encodeMissing(type: SqlType, holder: unknown): string | null {
 
 function revive(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(revive);
+  const fields = value as Record<string, unknown>;
+  for (const key in fields) {
+    const field = fields[key];
+    if (typeof field === 'object') fields[key] = revive(field);
+  }
   if ('bigint' in value) return BigInt((value as { bigint: string }).bigint);
   if ('oid' in value && 'modifier' in value) {
     if (hasTypeDefinition(value as SqlType)) return value;
@@ -207,7 +222,7 @@ function revive(value: unknown): unknown {
   }
   if ('missing' in value && 'type' in value) {
     const { missing, type } = value as { missing: string | null; type: SqlType };
-    return { ...value, missing: missing === null ? null : decodeMissing(type, missing) };
+    if (missing !== null) fields['missing'] = decodeMissing(type, missing);
   }
   return value;
 }

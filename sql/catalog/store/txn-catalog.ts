@@ -35,14 +35,8 @@ import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
 import { changedIds } from './catalog-changes.ts';
-import type { CatalogPart } from './catalog-keys.ts';
-import {
-  DatabaseKeys,
-  FIRST_KEYS,
-  FIRST_OBJECT_ID,
-  databaseKey,
-  owningDatabaseKey,
-} from './catalog-keys.ts';
+import type { CatalogPart, DatabaseKeys } from './catalog-keys.ts';
+import { FIRST_KEYS, FIRST_OBJECT_ID, databaseKey, owningDatabaseKey } from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import type { GraphState } from './schema-version.ts';
@@ -392,6 +386,11 @@ export class TxnCatalog {
   *descriptorInTxn(id: number): Steps<Descriptor | undefined> {
     yield* wait(this.#caller.pauseIfDue?.());
     return yield* this.#describe(id);
+  }
+
+  /** Records that an id has just been allocated. Ids are never reused, so no read is needed to find it unused. */
+  noteNewId(id: number): void {
+    this.#local.set(id, undefined);
   }
 
   *hasSchema(name: string): Steps<boolean> {
@@ -755,7 +754,7 @@ export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | 
   const home = id === ROLES_ID ? undefined : yield* wait(txn.get(owningDatabaseKey(id), undefined));
   if (home === undefined) return undefined;
   const database = Number(Buffer.from(home).toString('latin1'));
-  const descriptor = yield* readDescriptor(txn, { database, keys: new DatabaseKeys(database) }, id);
+  const descriptor = yield* readDescriptor(txn, new CatalogCache(database), id);
   return descriptor && { database, descriptor };
 }
 
@@ -783,10 +782,10 @@ function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
 
 function* readDescriptor(
   txn: KvTxn,
-  { database, keys }: Pick<CatalogCache, 'database' | 'keys'>,
+  { database, keys, decoded }: CatalogCache,
   id: number,
 ): Steps<Descriptor | undefined> {
   const key = (id === ROLES_ID ? FIRST_KEYS : keys).descriptor(id);
-  const bytes = yield* wait(txn.get(key, undefined));
-  return bytes === undefined ? undefined : seenFrom(database, decodeDescriptor(bytes));
+  const value = yield* wait(txn.get(key, undefined));
+  return value && seenFrom(database, decoded.of({ key, value }).descriptor);
 }

@@ -105,10 +105,6 @@ export function withCollateOutside(element: IndexElement): IndexElement {
   });
 }
 
-export function collationIdsOf({ columns }: IndexDescriptor): number[] {
-  return columns.flatMap(({ collationId }) => collationId ?? []);
-}
-
 /** Returns the column name if the index element is a plain column, with or without parentheses. */
 export function nameOfElement({ column, expr }: Indexed): string | undefined {
   return column ?? (expr?.kind === 'column ref' ? expr.parts.at(-1) : undefined);

@@ -26,7 +26,7 @@ export function* withOids(
 ): Steps<TableDescriptor> {
   const oids: number[] = [];
   for (let left = missingOids(table); left > 0; left--) oids.push(yield* newOid());
-  return fillOids(table, () => oids.shift() ?? 0);
+  return oids.length === 0 ? table : fillOids(table, () => oids.shift() ?? 0);
 }
 
 export function withDerivedOids(table: TableDescriptor): TableDescriptor {

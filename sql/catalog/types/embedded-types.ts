@@ -43,7 +43,9 @@ function typesOfTable(table: TableDescriptor): readonly SqlType[] {
 
 /** Returns the user-defined types that an index's expressions and predicate name. */
 export function typesOfIndex({ columns, whereTypes = [] }: IndexDescriptor): readonly SqlType[] {
-  return [...columns.flatMap(({ expression }) => expression?.types ?? []), ...whereTypes];
+  const types: SqlType[] = [];
+  for (const { expression } of columns) if (expression?.types) types.push(...expression.types);
+  return types.concat(whereTypes);
 }
 
 export function typesOfPartitionKey({ family }: TableDescriptor): readonly SqlType[] {

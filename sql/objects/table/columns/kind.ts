@@ -125,18 +125,18 @@ export function onColumnsIn(
 }
 
 export function columnReferences(table: TableDescriptor): Dependency[] {
-  return table.columns.flatMap((column) => {
+  const edges: Dependency[] = [];
+  for (const column of table.columns) {
     const { type, identity, defaultSql, generatedSql } = column;
     const own = addressAt('column', table.id, column.id);
-    const edges = onDeclaredType(own, type);
+    edges.push(...onDeclaredType(own, type));
     for (const id of ownedSequenceIds(column))
       edges.push(
         dependency(addressAt('relation', id), own, identity === undefined ? 'auto' : 'internal'),
       );
-    if ((defaultSql ?? generatedSql) === undefined || identity !== undefined) return edges;
+    if ((defaultSql ?? generatedSql) === undefined || identity !== undefined) continue;
     const value = addressAt('default', table.id, column.defaultOid);
-    return [
-      ...edges,
+    edges.push(
       dependency(value, own, generatedSql === undefined ? 'auto' : 'internal'),
       ...onColumnsIn(
         value,
@@ -150,6 +150,7 @@ export function columnReferences(table: TableDescriptor): Dependency[] {
       ...onFieldsOverRow(value, generatedSql, table),
       ...onConfigurations(value, column.configurations),
       ...onNamedRelations(value, defaultSql, table.namedRelations),
-    ];
-  });
+    );
+  }
+  return edges;
 }

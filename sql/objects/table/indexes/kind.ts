@@ -5,7 +5,7 @@ import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descript
 import { namedIndexes, referencedIndex } from '../../../catalog/descriptors.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
 import { classOfColumn, usesDefaultBtreeClass } from '../../../catalog/tables/index-classes.ts';
-import { collationIdsOf, needsColumn } from '../../../catalog/tables/index-parts.ts';
+import { needsColumn } from '../../../catalog/tables/index-parts.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
 import type { Part } from '../../common-operations.ts';
 import { partOperations, withoutPart } from '../../common-operations.ts';
@@ -53,39 +53,33 @@ export const INDEX_KIND: ObjectKind<Part<IndexDescriptor>> = {
 };
 
 export function indexReferences(table: TableDescriptor): Dependency[] {
-  return namedIndexes(table).flatMap((index) => {
+  const edges: Dependency[] = [];
+  for (const index of namedIndexes(table)) {
     const own = addressAt('index', table.id, index.oid);
     const outer = index.isConstraint ? addressAt('constraint', table.id, index.constraintOid) : own;
-    const columns = table.columns
-      .filter((column) => needsColumn(index, column))
-      .map(({ id }) => addressAt('column', table.id, id));
-    const expressions = [
-      { sql: index.where, types: index.whereTypes },
-      ...index.columns.flatMap(({ expression }) => expression ?? []),
-    ];
-    const hasPlainColumn = index.columns.some(({ expression }) => expression === undefined);
-    const classes = index.columns
-      .filter(
-        (column) => column.operatorClass !== undefined && !usesDefaultBtreeClass(index, column),
-      )
-      .map((column) => classOfColumn(table, index, column))
-      .filter(({ extension }) => extension !== undefined);
-    return [
-      ...onOriginal(own, table, index.parentOid),
-      ...(index.isConstraint ? [dependency(own, outer, 'internal')] : []),
-      ...(hasPlainColumn ? columns : [addressOf(table), ...columns]).map((to) =>
-        dependency(outer, to, 'auto'),
-      ),
-      ...expressions.flatMap(({ sql, types }) => [
-        ...onTypesTransitively(own, sql, types),
-        ...onFieldsOverRow(own, sql, table),
-      ]),
-
-      ...collationIdsOf(index).flatMap((id) => onCollation(own, id)),
-      ...index.columns.flatMap(({ expression }) =>
-        onConfigurations(own, expression?.configurations),
-      ),
-      ...classes.map(({ oid }) => dependency(own, addressAt('extension member', oid))),
-    ];
-  });
+    edges.push(...onOriginal(own, table, index.parentOid));
+    if (index.isConstraint) edges.push(dependency(own, outer, 'internal'));
+    if (index.columns.every(({ expression }) => expression !== undefined))
+      edges.push(dependency(outer, addressOf(table), 'auto'));
+    for (const column of table.columns) {
+      if (needsColumn(index, column))
+        edges.push(dependency(outer, addressAt('column', table.id, column.id), 'auto'));
+    }
+    const onExpression = (sql: string, types: IndexDescriptor['whereTypes']): void => {
+      edges.push(...onTypesTransitively(own, sql, types), ...onFieldsOverRow(own, sql, table));
+    };
+    if (index.where !== undefined) onExpression(index.where, index.whereTypes);
+    for (const column of index.columns) {
+      const { expression, collationId, operatorClass } = column;
+      if (expression !== undefined) onExpression(expression.sql, expression.types);
+      edges.push(
+        ...onCollation(own, collationId),
+        ...onConfigurations(own, expression?.configurations),
+      );
+      if (operatorClass === undefined || usesDefaultBtreeClass(index, column)) continue;
+      const { oid, extension } = classOfColumn(table, index, column);
+      if (extension !== undefined) edges.push(dependency(own, addressAt('extension member', oid)));
+    }
+  }
+  return edges;
 }
