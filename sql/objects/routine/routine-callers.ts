@@ -16,7 +16,10 @@ import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { printExpression } from '../../parser/print/print.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import type { DomainDefinition, SqlType } from '../../types/sql-type.ts';
+import type { Column } from './resolved-calls.ts';
+import { calleesOverRow, resolveCalls } from './resolved-calls.ts';
+import { mapChildren } from '../../plan/renamed-types.ts';
 import { rebuildIndexes } from '../table/indexes/reindex.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
@@ -37,9 +40,18 @@ export function* propagateToCallers(
     // Read the descriptor again, because updating a domain has already changed the descriptors that embed that domain.
     const holder = yield* editor.ports.catalog.descriptorInTxn(id);
     if (holder === undefined) continue;
-    const changed = { ...withCurrentRoutine(holder, after), version: holder.version + 1 };
+    const columns = holder.kind === 'table' ? holder.columns : [];
+    const changed = { ...withCurrentRoutine(holder, after, columns), version: holder.version + 1 };
     if (changed.kind === 'view' || changed.kind === 'type') yield* editor.write(changed);
-    if (changed.kind !== 'table') continue;
+    if (changed.kind !== 'table' || holder.kind !== 'table') continue;
+    const isRenamed = before.schema !== after.schema || before.name !== after.name;
+    if (isRenamed && calleesOverRow(holder).join() !== calleesOverRow(changed).join()) {
+      const user = `an expression of table ${editor.displayName(changed)}`;
+      throw notSupported(
+        `cannot rename function ${before.name} because ${user} would then call another function`,
+        'Choose another name, or cast the arguments to the types of the parameters.',
+      );
+    }
     checkStillBinds(editor, changed, after);
     yield* editor.write(changed);
     if (before.body === after.body && before.isStrict === after.isStrict) continue;
@@ -95,34 +107,45 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * Replaces every embedded copy of the routine in a descriptor with `now`, and updates the SQL text after a rename.
- * Returns the same object if nothing changes.
+ * `over` lists the columns that the text can refer to. Returns the same object if nothing changes.
  */
-function withCurrentRoutine<T>(node: T, now: RoutineDescriptor): T {
+function withCurrentRoutine<T>(node: T, now: RoutineDescriptor, over: readonly Column[]): T {
   if (typeof node !== 'object' || node === null || ArrayBuffer.isView(node)) return node;
   const isOld = (type: SqlType): boolean => isSignature(type) && type.routine.id === now.id;
   if (isOld(node as unknown as SqlType)) return { ...node, routine: signatureType(now).routine };
   const parts: [string, unknown][] = Object.entries(node);
-  const changed = parts.map(([key, part]) => [key, withCurrentRoutine(part, now)] as const);
+  const { base } = node as Partial<DomainDefinition>;
+  const within = base === undefined ? over : [{ name: 'value', type: base }];
+  const changed = parts.map(([key, part]) => [key, withCurrentRoutine(part, now, within)] as const);
   if (changed.every(([, part], i) => part === parts[i]?.[1])) return node;
   if (Array.isArray(node)) return changed.map(([, part]) => part) as T;
   const made: Record<string, unknown> = Object.fromEntries(changed);
   for (const [key, named] of parts) {
-    const [old] = routinesAmong(key in TEXTS ? ((named ?? []) as SqlType[]).filter(isOld) : []);
+    const types = key in TEXTS ? ((named ?? []) as SqlType[]) : [];
+    const [old] = routinesAmong(types.filter(isOld));
     if (old === undefined || (old.schema === now.schema && old.name === now.name)) continue;
     for (const field of TEXTS[key] ?? []) {
       const sql = made[field];
       if (typeof sql !== 'string') continue;
-      made[field] = printExpression(withCallsRenamed(parseExpression(sql), old, now) as Expr);
+      const expr = parseExpression(sql);
+      const notes = resolveCalls(expr, types, over);
+      const isMeant = (call: Partial<FunctionCall>): boolean =>
+        call.kind === 'function call' &&
+        call.name === old.name &&
+        call.schema === old.schema &&
+        (notes.calledBy(call) ?? old).id === old.id;
+      made[field] = printExpression(withCallsRenamed(expr, isMeant, now) as Expr);
     }
   }
   return made as T;
 }
 
-function withCallsRenamed(node: unknown, old: RoutineDescriptor, now: RoutineDescriptor): unknown {
-  if (Array.isArray(node)) return node.map((each) => withCallsRenamed(each, old, now));
+function withCallsRenamed(
+  node: unknown,
+  isMeant: (node: object) => boolean,
+  now: RoutineDescriptor,
+): unknown {
   if (typeof node !== 'object' || node === null) return node;
-  const { kind, schema, name } = node as Partial<FunctionCall>;
-  const isMeant = kind === 'function call' && name === old.name && schema === old.schema;
-  const parts = Object.entries(node).map(([key, part]) => [key, withCallsRenamed(part, old, now)]);
-  return { ...Object.fromEntries(parts), ...(isMeant && { schema: now.schema, name: now.name }) };
+  const changed = mapChildren(node, (part) => withCallsRenamed(part, isMeant, now)) as object;
+  return isMeant(node) ? { ...changed, schema: now.schema, name: now.name } : changed;
 }
