@@ -2,6 +2,7 @@
  * The relations that defaults and checks name in strings, as in `nextval('public.s')` and `'public.t'::regclass`. The
  * descriptor records the id behind each string, and the string follows a rename of the relation.
  */
+import { SqlError } from '../errors/sql-error.ts';
 import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
 import {
   fullName,
@@ -62,11 +63,24 @@ export function relationTextsIn(sql: string | undefined): readonly string[] {
   if (sql?.includes("'") !== true) return [];
   let found = texts.get(sql);
   if (found === undefined) {
-    found = Array.from(relationLiteralsIn(parseExpression(sql)), ({ value }) => value);
+    found = Array.from(relationLiteralsIn(parseExpression(sql)), ({ value }) => value).filter(
+      isName,
+    );
     if (texts.size >= TEXTS_MAX) texts.clear();
     texts.set(sql, found);
   }
   return found;
+}
+
+/** Older releases stored any string, and reported an invalid name only when the expression was evaluated. */
+function isName(text: string): boolean {
+  try {
+    relationOfText(text);
+    return true;
+  } catch (error) {
+    if (error instanceof SqlError) return false;
+    throw error;
+  }
 }
 
 export function relationTextsOf(holder: Holder): ReadonlySet<string> {

@@ -6,6 +6,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
@@ -95,6 +96,9 @@ function* foreignEdges(
   { ports: { kinds, catalog, txn }, openTables }: SchemaEditor,
   id: number,
 ): Steps<Map<number, readonly Dependency[]>> {
+  // An older node adds dependents without edges. Its change must conflict, even while this statement waits for a lock.
+  if (!isTemporaryId(id) && (yield* catalog.graphState()) === 'stale')
+    throw new KvError('snapshot_moved', 'an older node has changed the schema');
   const found = new Map<number, readonly Dependency[]>();
   const { keys } = catalog;
   for (const { key, value } of isTemporaryId(id) ? [] : yield* rowsIn(txn, keys.dependenciesOf(id)))

@@ -1,9 +1,11 @@
-/** Tests that the rebuild of the dependency graph is atomic, wherever a crash interrupts it. */
+/** Tests that the rebuild of the dependency graph is atomic, wherever a crash interrupts it, and is never skipped. */
 import { expect, it, vi } from 'vitest';
 import { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
+import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
+import { encodeSchemaVersion } from '../../sql/catalog/store/schema-version.ts';
 import { must } from '../../src/base/assert.ts';
 import { SINCE } from '../../src/base/version.ts';
-import { removeDependencyGraph } from '../support/older-catalog.ts';
+import { deleteAll, editCatalog, removeDependencyGraph } from '../support/older-catalog.ts';
 import { Setting } from './setting.ts';
 
 const CHECK = 'SELECT * FROM quorate_check_catalog()';
@@ -57,3 +59,24 @@ it.each(['gateway', 'leader'])(
     expect(interruptions).toBeGreaterThan(3);
   },
 );
+
+it('finds a dependent that an older node creates while DROP waits for a writer', async () => {
+  vi.spyOn(ClusterKvClient.prototype, 'clusterVersion').mockReturnValue(SINCE.dependencyGraph - 1);
+  const setting = await Setting.start(21);
+  const { world, cluster } = setting;
+  const kv = must(cluster.kv(1));
+  const writer = await world.settle(setting.connect(1));
+  const dropper = await world.settle(setting.connect(2));
+  await world.settle(writer.run('CREATE TABLE t AS SELECT 1 AS a; CREATE VIEW v AS TABLE t'));
+  // An older node writes no edges, so only its schema version reveals the view.
+  await world.settle(editCatalog(kv, (txn) => deleteAll(txn, 'dependencies')));
+  await world.settle(writer.run('BEGIN; UPDATE t SET a = 2'));
+  const drop = dropper.run('DROP TABLE t');
+  await world.run(200);
+  const version = encodeSchemaVersion(1n, 'stale');
+  await world.settle(
+    editCatalog(kv, async (txn) => txn.put(FIRST_KEYS.key('version'), version, undefined)),
+  );
+  await world.settle(writer.run('COMMIT'));
+  expect(await world.settle(drop)).toBe('2BP01');
+});

@@ -1,7 +1,7 @@
 /** Resolves the names in the SQL-standard bodies and parameter defaults that an older release stored as plain text. */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import { ownerOf, privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf, usesOfRoutine } from '../../catalog/routines/routines.ts';
 import { isTemporaryId, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
@@ -16,8 +16,13 @@ import { SchemaEditor } from '../../ddl/schema-editor.ts';
 export function* resolveStoredNames(asked: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
   const lacksBody = routine.standardPath !== undefined && resolvedBodyOf(routine) === undefined;
   if (!lacksBody && !routine.parameters.some(lacksUses)) return;
-  const owner = roleWithOid(yield* asked.catalog.roles(), ownerOf(routine))?.name ?? '';
-  const searchPath = pathOfRoutines(parseSearchPath(routine.standardPath ?? '', owner));
+  const roles = yield* asked.catalog.roles();
+  const owner = roleWithOid(roles, ownerOf(routine))?.name ?? '';
+  const privileges = privilegesOfRole(roles, ownerOf(routine));
+  // The owner's search path skipped the schemas that the owner may not use. A name must not resolve to them now.
+  const searchPath = pathOfRoutines(parseSearchPath(routine.standardPath ?? '', owner)).filter(
+    (schema) => privileges.canUse(schema),
+  );
   const editor = new SchemaEditor({ ...asked.asSuperuser().ports, searchPath });
   const parameters: RoutineParameter[] = [];
   for (const each of routine.parameters)
@@ -49,8 +54,8 @@ function* unlessInvalid<T>(binding: Steps<T>): Steps<T | undefined> {
   try {
     return yield* binding;
   } catch (error) {
-    // Cancellations, conflicts and lack of resources are not faults of the text.
-    if (error instanceof SqlError && !/^(40|5)/.test(error.sqlState)) return undefined;
+    // Cancellations, conflicts, lock timeouts and lack of resources are not faults of the text.
+    if (error instanceof SqlError && !/^(40|5[378]|55P03)/.test(error.sqlState)) return undefined;
     throw error;
   }
 }

@@ -23,11 +23,24 @@ const OBJECTS = `
 const CHECK = 'SELECT problem FROM quorate_check_catalog()';
 
 /** Creates the objects, applies `edit` to the store, and returns a session of a node that has cached nothing. */
-async function sessionAfter(edit: (kv: KvClient) => Promise<void>): Promise<Session> {
+async function sessionAfter(
+  edit: (kv: KvClient) => Promise<void>,
+  objects = OBJECTS,
+): Promise<Session> {
   const harness = makeHarness();
-  await linesOf(await harness.open(), OBJECTS);
+  await linesOf(await harness.open(), objects);
   await edit(harness.kv);
   return harnessOver(harness.kv, harness.time).open();
+}
+
+/** Returns an edit that leaves the catalog of an older release, with other text in its descriptors. */
+function withTextReplaced(from: string, to: string): (kv: KvClient) => Promise<void> {
+  const change = (_field: string, value: unknown): unknown =>
+    typeof value === 'string' ? value.replace(from, to) : value;
+  return async (kv) => {
+    await editCatalog(kv, (txn) => editDescriptors(txn, change));
+    await removeDependencyGraph(kv);
+  };
 }
 
 describe('the catalog of an older release', () => {
@@ -62,6 +75,47 @@ describe('the catalog of an older release', () => {
     const session = await sessionAfter(removeDependencyGraph);
     const sql = "SELECT classid::regclass FROM pg_depend WHERE refobjid = 's'::regclass";
     expect(await linesOf(session, sql)).toEqual(['pg_attrdef']);
+  });
+
+  it.each([
+    ['a string that is not a name', "'public.s'", "'a b'"],
+    ['a string with too many dots', "'public.s'", "'a.b.c.d'"],
+  ])('is rebuilt although a default has %s', async (_what, from, to) => {
+    const session = await sessionAfter(withTextReplaced(from, to));
+    await linesOf(session, 'CREATE TABLE x (); DROP TABLE t CASCADE');
+    expect(await linesOf(session, CHECK)).toEqual([]);
+  });
+
+  it('is rebuilt although a body exceeds a limit', async () => {
+    const tooWide = `(SELECT 1 FROM pg_am GROUP BY CUBE (${'oid, '.repeat(20)}oid))`;
+    const session = await sessionAfter(
+      withTextReplaced('12345', tooWide),
+      'CREATE FUNCTION f() RETURNS int RETURN 12345',
+    );
+    await expect(linesOf(session, 'SELECT f()')).rejects.toMatchObject({ sqlState: '54011' });
+    await expect(linesOf(session, 'DROP FUNCTION f')).resolves.toEqual([]);
+  });
+
+  it('is rebuilt although a body writes to a view that is no longer updatable', async () => {
+    const session = await sessionAfter(
+      removeDependencyGraph,
+      `CREATE TABLE t (a int); CREATE VIEW v AS TABLE t;
+       CREATE PROCEDURE p() BEGIN ATOMIC INSERT INTO v VALUES (1); END;
+       CREATE OR REPLACE VIEW v AS SELECT DISTINCT a FROM t`,
+    );
+    await expect(linesOf(session, 'CALL p()')).rejects.toMatchObject({ sqlState: '55000' });
+    await expect(linesOf(session, 'DROP PROCEDURE p')).resolves.toEqual([]);
+  });
+
+  it('does not resolve a body to a schema that its owner may not use', async () => {
+    const session = await sessionAfter(
+      removeDependencyGraph,
+      `CREATE ROLE r; GRANT CREATE ON SCHEMA public TO r; CREATE SCHEMA hidden;
+       CREATE VIEW hidden.v AS SELECT 'hidden' AS a; CREATE VIEW v AS SELECT 'open' AS a;
+       GRANT SELECT ON hidden.v, v TO PUBLIC; SET ROLE r; SET search_path = hidden, public;
+       CREATE FUNCTION public.f() RETURNS text RETURN (SELECT a FROM v)`,
+    );
+    expect(await linesOf(session, 'CREATE TABLE x (); SET ROLE r; SELECT f()')).toEqual(['open']);
   });
 
   it('is rebuilt again if the rebuild is rolled back to a savepoint', async () => {
