@@ -38,7 +38,7 @@ import type { RelationAccess, PrivilegesPort } from './access/access-log.ts';
 import { addScalarReads, implicit } from './access/column-reads.ts';
 import { RepeatedOperands } from './expressions/repeated-operands.ts';
 import type { ParameterTypes } from './parameters.ts';
-import type { FieldUse, QueryNotes } from './queries/query-notes.ts';
+import type { FieldSite, FieldUse, QueryNotes } from './queries/query-notes.ts';
 import type { Scope, ScopeColumn } from './scope.ts';
 import type { Variables } from './variables.ts';
 
@@ -456,11 +456,11 @@ export class BindContext {
     }
   }
 
-  usesField(type: SqlType, name: string, how: Pick<FieldUse, 'position' | 'column'> = {}): void {
+  usesField(type: SqlType, name: string, site: FieldSite): void {
     const row = userTypeName(withoutDomain(type));
     const id = type.fields?.find((field) => field.name === name)?.id;
     if (row === undefined || row.oid < FIRST_OBJECT_ID || id === undefined) return;
-    const use = { row, id, name, ...how };
+    const use = { row, id, name, site };
     (this.fields ??= []).push(use);
     this.notes?.field(use);
   }

@@ -360,7 +360,6 @@ function noteParameter(ctx: BindContext, notes: QueryNotes, ref: ColumnRef): voi
   const { parts, position } = ref;
   for (const [i, name] of parts.entries()) {
     const row = i === 0 ? undefined : ctx.variables?.named(parts.slice(0, i));
-    if (row !== undefined)
-      ctx.usesField(row.type, name, i === parts.length - 1 ? { position } : {});
+    if (row !== undefined) ctx.usesField(row.type, name, { kind: 'column ref', position, part: i });
   }
 }

@@ -47,7 +47,7 @@ export function changeObject(
   return kindOfDescriptor(editor.ports.kinds, before).replace(editor, before, after);
 }
 
-/** Gives an object another name or schema. Its indexes and the objects that belong to it move to that schema too. */
+/** Gives an object another name or schema. Its indexes and owned sequences move to that schema too. */
 export function* moveObject(editor: SchemaEditor, before: Ownable, to: Place): Steps<void> {
   const { catalog, kinds } = editor.ports;
   yield* kindOfDescriptor(kinds, before).checkMove(editor, before, to);
@@ -63,7 +63,7 @@ export function* moveObject(editor: SchemaEditor, before: Ownable, to: Place): S
   yield* changeObject(editor, before, to);
   if (asRelation(before) !== undefined) yield* renameInStrings(editor, { ...before, ...to });
   for (const each of isSameSchema ? [] : yield* belongings(editor, before)) {
-    if (each.schema !== to.schema)
+    if (each.kind === 'sequence' && each.schema !== to.schema)
       yield* moveObject(editor, each, { schema: to.schema, name: each.name });
   }
 }
@@ -83,7 +83,7 @@ function* renameInStrings(editor: SchemaEditor, relation: Descriptor): Steps<voi
   }
 }
 
-/** Returns the objects that share the schema and owner of this one: a table's sequences, or a range's multirange. */
+/** Returns the objects that share the owner of this one: a table's sequences, or a range's multirange. */
 function* belongings(editor: SchemaEditor, { id }: Ownable): Steps<Ownable[]> {
   const found: Ownable[] = [];
   for (const { from, to, type } of yield* edgesAround(editor, id)) {

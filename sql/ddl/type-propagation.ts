@@ -19,7 +19,7 @@ import { kindOf } from '../catalog/tables/table-kinds.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { typesAfter } from '../plan/domain-expressions.ts';
+import { defaultAfter, typesAfter } from '../plan/domain-expressions.ts';
 import { withLabelsRenamed } from '../plan/renamed-types.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import { recordOf, typeOid } from '../types/sql-type.ts';
@@ -163,7 +163,12 @@ function* replaceEmbeddedType(
     checkStillBinds(editor, holder, old, () => expressions.withType(changed, now, now));
     yield* editor.write(changed);
   } else if (holder.kind === 'view') {
-    const columns = mapFields(holder.columns, typesAfter(old, now));
+    const typeAfter = typesAfter(old, now);
+    const columns = holder.columns.map((column) => ({
+      ...column,
+      type: typeAfter(column.type),
+      defaultSql: column.defaultSql && defaultAfter(column.defaultSql, [column.type], old, now),
+    }));
     yield* editor.write({ ...holder, columns, version });
   } else if (holder.kind === 'type') {
     const typeAfter = typesAfter(old, now);
@@ -239,20 +244,9 @@ function* rewriteStoredSql(
   now: SqlType,
 ): Steps<void> {
   const old = must(typeOfDescriptor(before));
-  const rewrite = (text: StoredText, names: CatalogNames, reader: Ownable): string => {
-    const notes = new QueryNotes();
-    const ctx = tryBind(text, names, notes);
+  const rewrite = (text: StoredText, names: CatalogNames): string => {
+    const ctx = tryBind(text, names);
     if (ctx === undefined) return text.sql;
-    for (const { row, id: fieldId, name, position } of notes.fields) {
-      const field =
-        row.oid === before.id ? now.fields?.find((each) => each.id === fieldId) : undefined;
-      if (position !== undefined || field === undefined || field.name === name) continue;
-      const kind = kindOf(reader);
-      throw notSupported(
-        `cannot rename column "${name}" because ${kind} ${editor.displayName(reader)} uses it as a field of a row`,
-        `Drop the ${kind}, and create it again afterwards.`,
-      );
-    }
     return text.rewritten((tree) => withLabelsRenamed(tree, ctx, old, now));
   };
   yield* mapTypedSql(editor, id, rewrite, (found) => (found.id === before.id ? before : found));

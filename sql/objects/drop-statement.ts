@@ -20,6 +20,11 @@ import { typeToDrop } from './type/user-types.ts';
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   const found: Address[] = [];
   for (const name of statement.names) {
+    const { schema } = name;
+    if (statement.ifExists && schema !== undefined && !(yield* editor.catalog.hasSchema(schema))) {
+      editor.ports.notice('00000', `schema "${schema}" does not exist, skipping`);
+      continue;
+    }
     const address = yield* objectToDrop(editor, statement, name);
     if (address !== undefined) found.push(address);
   }
@@ -75,21 +80,18 @@ function* findRelation(
 ): Steps<Found | undefined> {
   const found = yield* editor.find(name);
   if (found === undefined) {
+    if ((yield* editor.findType(name.schema, name.name))?.attributes !== undefined)
+      throw wrongType('type', objectType, name.name);
     const what = `${objectType} "${writtenName(name)}" does not exist`;
     if (!ifExists) {
       const isIndex = objectType === 'index';
       const code = isIndex ? SQLSTATE.UNDEFINED_OBJECT : SQLSTATE.UNDEFINED_TABLE;
       throw yield* editor.notFoundError(name, new SqlError(code, what));
     }
-    const { schema } = name;
-    const hasSchema = schema === undefined || (yield* editor.ports.catalog.hasSchema(schema));
-    const missing = hasSchema
-      ? `${objectType} "${name.name}" does not exist`
-      : `schema "${schema}" does not exist`;
-    editor.ports.notice('00000', `${missing}, skipping`);
+    editor.ports.notice('00000', `${objectType} "${name.name}" does not exist, skipping`);
     return undefined;
   }
-  if (found.kind !== objectType) throw wrongType(found, objectType, name.name);
+  if (found.kind !== objectType) throw wrongType(found.kind, objectType, name.name);
   return found;
 }
 
@@ -111,9 +113,9 @@ function* schemaToDrop(
   );
 }
 
-function wrongType(found: Found, wanted: string, name: string): SqlError {
+function wrongType(kind: string, wanted: string, name: string): SqlError {
   const article = (word: string): string => (/^[aeiou]/.test(word) ? `an ${word}` : `a ${word}`);
   return new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${name}" is not ${article(wanted)}`, {
-    hint: `Use DROP ${found.kind.toUpperCase()} to remove ${article(found.kind)}.`,
+    hint: `Use DROP ${kind.toUpperCase()} to remove ${article(kind)}.`,
   });
 }

@@ -42,9 +42,22 @@ function rewriteDomain(domain: Domain, before: SqlType, after: SqlType): Domain 
     return { ...check, sql: withTypeRenamed(sql, ctx, before, after) };
   });
   if (defaultSql === undefined) return { ...domain, checks };
-  const ctx = contextOf(defaultSql, [base, ...defaultTypes]);
+  return {
+    ...domain,
+    checks,
+    defaultSql: defaultAfter(defaultSql, [base, ...defaultTypes], before, after),
+  };
+}
+
+/** Rewrites a default for the change of a type. `types` are the default's own type, followed by those that it names. */
+export function defaultAfter(
+  sql: string,
+  types: readonly [SqlType, ...SqlType[]],
+  before: SqlType,
+  after: SqlType,
+): string {
+  const ctx = contextOf(sql, types);
   const binder = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions'));
-  tryCoerce(ctx, binder.placed(parseExpression(defaultSql)), base, 'assignment');
-  const sql = withTypeRenamed(defaultSql, ctx, before, after);
-  return { ...domain, checks, defaultSql: sql };
+  tryCoerce(ctx, binder.placed(parseExpression(sql)), types[0], 'assignment');
+  return withTypeRenamed(sql, ctx, before, after);
 }

@@ -20,6 +20,7 @@ import {
   migrateValue,
   typeReplacer,
 } from '../types/user-types.ts';
+import { FieldRewriter } from './renamed-fields.ts';
 
 /** Returns `sql` rewritten for the change of a type from `before` to `after`. `ctx` is the context that bound it. */
 export function withTypeRenamed(
@@ -52,22 +53,12 @@ export function withLabelsRenamed<T>(
   const types = new Map(ctx.labels.map(({ position, type }) => [position, type]));
   const { oid } = must(userTypeName(before));
   const keepsTexts = before.fields ? isSameLayout(before, after) : keepsLabels(before, after);
-  const fieldName = (position: number, name: string | undefined): string | undefined => {
-    const use = ctx.fields?.find(
-      (each) => each.row.oid === oid && each.position === position && each.name === name,
-    );
-    return (use && after.fields?.find(({ id }) => id === use.id)?.name) ?? name;
-  };
+  const fields = new FieldRewriter(ctx, before, after);
   const change = (node: unknown): unknown => {
     if (typeof node !== 'object' || node === null) return node;
+    if (Array.isArray(node)) return node.flatMap((each) => fields.expandStar(change(each)));
     const written = node as Expr | SelectItem;
-    const changed = mapChildren(node, change) as Expr | SelectItem;
-    if (written.kind === 'field')
-      return { ...changed, name: fieldName(written.position, written.name) };
-    if (written.kind === 'column ref') {
-      const { parts, position } = written;
-      return { ...written, parts: [...parts.slice(0, -1), fieldName(position, parts.at(-1))] };
-    }
+    const changed = fields.rewrite(mapChildren(node, change) as Expr | SelectItem);
     if (written.kind === 'select expr' && changed.kind === 'select expr') {
       // The output column keeps the name that it has from a field.
       const name = outputName(written.expr);
@@ -79,11 +70,11 @@ export function withLabelsRenamed<T>(
       const { fields: values, position } = changed;
       const had = before.fields ?? [];
       // A column gets a new id when its type changes, so it is also looked up by name.
-      const fields = after.fields?.map(({ id, name }) => {
+      const kept = after.fields?.map(({ id, name }) => {
         const was = had.find((each) => each.id === id) ?? had.find((each) => each.name === name);
         return (was && values[had.indexOf(was)]) ?? { kind: 'null', position };
       });
-      return values.length === had.length ? { ...changed, fields } : changed;
+      return values.length === had.length ? { ...changed, fields: kept } : changed;
     }
     if (written.kind !== 'string' || keepsTexts) return changed;
     const type = types.get(written.position);

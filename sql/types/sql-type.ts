@@ -74,7 +74,7 @@ export interface SqlType<T = Value> {
   /** For a range, the type of its bounds. For a multirange, its range type. */
   readonly subtype?: SqlType;
   /** For a user-defined range type, the corresponding multirange type. */
-  readonly multirange?: { readonly oid: number; readonly name: string };
+  readonly multirange?: RangeTypeName;
   readonly fields?: readonly RecordField[];
   /** The possible row types of a mixed record type. See mixed-records.ts. */
   readonly variants?: readonly SqlType[];
@@ -338,3 +338,6 @@ export function isUnknown(type: SqlType): boolean {
 export function isIntegerType(type: SqlType): boolean {
   return type.name === 'int4' || type.name === 'int8' || type.name === 'int2';
 }
+
+/** Names a user-defined range or multirange type. Without `schema`, the two types are in the same schema. */
+export type RangeTypeName = Omit<UserTypeName, 'schema'> & { readonly schema?: string };

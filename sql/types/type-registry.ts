@@ -145,7 +145,8 @@ export function arrayOf<T extends Value>(
 export function multirangeTypeOf(range: SqlType): SqlType | undefined {
   const { multirange: made } = range;
   if (made === undefined) return MULTIRANGES.find(({ subtype }) => subtype?.oid === range.oid);
-  const enumeration = { ...enumerationOf(range), name: made.name };
+  const ofRange = enumerationOf(range);
+  const enumeration = { ...ofRange, schema: made.schema ?? ofRange.schema, name: made.name };
   return { name: 'multirange', oid: made.oid, modifier: -1, subtype: range, enumeration };
 }
 

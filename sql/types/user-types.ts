@@ -7,25 +7,25 @@
  */
 import type { Datum } from './datum.ts';
 import { rankOfLabel } from './enumeration.ts';
-import type { Domain, RecordField, SqlType, UserTypeName } from './sql-type.ts';
+import type { Domain, RangeTypeName, RecordField, SqlType, UserTypeName } from './sql-type.ts';
 import { arrayOf, multirangeTypeOf } from './type-registry.ts';
 import { withoutDomain } from './sql-type.ts';
 import { must } from '../../src/base/assert.ts';
 
 /**
- * The definition given by CREATE TYPE ... AS RANGE. The range and multirange types share a schema, and the subtype is
- * built in.
+ * The definition given by CREATE TYPE ... AS RANGE. The subtype is built in. The schemas are absent until one of the two
+ * types moves.
  */
 export interface RangeDefinition {
   readonly subtype: SqlType;
-  readonly range: Omit<UserTypeName, 'schema'>;
-  readonly multirange: Omit<UserTypeName, 'schema'>;
+  readonly range: RangeTypeName;
+  readonly multirange: RangeTypeName;
 }
 
 /** Returns the range type or the multirange type of a definition, whichever has the given OID. */
 export function userRangeType(ranges: RangeDefinition, schema: string, oid: number): SqlType {
   const { subtype, range, multirange } = ranges;
-  const enumeration = { schema, name: range.name, labels: [] };
+  const enumeration = { schema: range.schema ?? schema, name: range.name, labels: [] };
   const type: SqlType = {
     name: 'range',
     oid: range.oid,

@@ -57,7 +57,7 @@ const ABSENT =
 
 /**
  * Matches the lines about the objects that PostgreSQL creates with a range type. In Quorate the constructors and the cast
- * are not objects, and the multirange type keeps the schema and owner of its range type.
+ * are not objects, and the multirange type has the owner of its range type.
  */
 const OF_RANGE = /multirange_\d|^routine f \S+\.range_\d|^function \S+\.range_\d\S* ->/;
 

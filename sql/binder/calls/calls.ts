@@ -144,7 +144,11 @@ function fieldAsCall(
   if (!isPlain || row === undefined || other !== undefined) return undefined;
   const field = fieldNamed(row.scalar, call.name);
   const called = field && tryFunctionOf(binder, call.name, row);
-  if (called === undefined) binder.ctx.usesField(row.scalar.type, call.name);
+  if (called === undefined)
+    binder.ctx.usesField(row.scalar.type, call.name, {
+      kind: 'function call',
+      position: call.position,
+    });
   return called ?? field;
 }
 

@@ -47,7 +47,7 @@ export function bindField(binder: ExprBinder, written: FieldAccess): Scalar {
   const scalar = binder.bind(operand);
   // For privileges, `(t.*).a` names the whole row, although only one field of it is left in the tree.
   if (operand.kind === 'star ref') ctx.noteColumnsIn(scalar);
-  ctx.usesField(scalar.type, name, { position: written.position });
+  ctx.usesField(scalar.type, name, { kind: 'field', position: written.position });
   const field =
     fieldNamed(scalar, name) ??
     tryFunctionOf(binder, name, { scalar, position }) ??

@@ -104,11 +104,14 @@ export function bindRow(binder: ExprBinder, expr: RowConstructor, wanted?: SqlTy
 /** Returns the names and values of all fields of a composite value. */
 export function bindFields(
   binder: ExprBinder,
-  { operand }: FieldAccess,
+  { operand, position }: FieldAccess,
   row: Scalar = binder.bind(operand),
 ): readonly { readonly name: string; readonly value: Scalar }[] {
   if (!hasKnownFields(row)) throw notCompositeError(binder.ctx, row, '*', startOf(operand));
-  for (const { name } of fieldsOf(row.type)) binder.ctx.usesField(row.type, name);
+  const isTable =
+    operand.kind === 'column ref' && binder.scope.find(binder.ctx, operand) === undefined;
+  for (const { name } of fieldsOf(row.type))
+    binder.ctx.usesField(row.type, name, { kind: 'star', position, isTable });
   return fieldsOf(row.type).map(({ name }, i) => ({ name, value: fieldAt(row, i) }));
 }
 

@@ -54,7 +54,7 @@ export function bindFunctions(
     return withRoutines(binder, call, ofRoutines, ofSystem);
   });
   const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
-  const rel = withFields(ctx, { kind: 'function', calls, ordinality });
+  const rel = withFields(ctx, { kind: 'function', calls, ordinality }, item.position);
   const isScalar = calls.length === 1 && !withOrdinality && rel.kind === 'function';
   const { column, args, fn } = must(calls[0]);
   if (!isScalar || isSetCall(must(first).call) || fn.routine !== undefined)
@@ -107,14 +107,18 @@ function plainValue(binder: ExpressionBinder, { call, columnDefinitions }: Table
 }
 
 /** Expands composite results into one column for each field. */
-function withFields(ctx: BindContext, rel: FunctionRel): Rel {
+function withFields(ctx: BindContext, rel: FunctionRel, position: number): Rel {
   if (!rel.calls.some(({ column }) => column.type.name === 'record')) return rel;
+  const names: string[] = [];
   const items = outputColumns(rel).flatMap((column): ProjectItem[] => {
     const value = columnScalar(column);
+    const start = names.length;
+    for (const { name } of column.type.name === 'record' ? fieldsOf(column.type) : [column])
+      names.push(name);
     if (column.type.name !== 'record') return [{ column, expr: value }];
     return fieldsOf(column.type).map(({ name, type }, i) => {
       const field = ctx.newColumn(name, type);
-      ctx.usesField(column.type, name, { column: field.id });
+      ctx.usesField(column.type, name, { kind: 'from', position, column: field.id, names, start });
       return { column: field, expr: fieldAt(value, i) };
     });
   });

@@ -41,11 +41,24 @@ export interface FieldUse {
   readonly row: UserTypeName;
   readonly id: number;
   readonly name: string;
-  /** The position of the field selection `(value).name`. Absent if the text reads the field in another way. */
-  readonly position?: number | undefined;
-  /** For a function in FROM, the column that stands for the field. The field is read only if the column is. */
-  readonly column?: ColumnId | undefined;
+  readonly site: FieldSite;
 }
+
+/** The syntax that reads a field. `position` is that of its node in the text. */
+export type FieldSite = { readonly position: number } & (
+  | { readonly kind: 'field' | 'function call' }
+  | { readonly kind: 'star'; readonly isTable: boolean }
+  | { readonly kind: 'column ref'; readonly part: number }
+  | {
+      /** A function in FROM. It reads the field only if the query reads `column`. */
+      readonly kind: 'from';
+      readonly column: ColumnId;
+      /** The names of all columns of the FROM item, without aliases. */
+      readonly names: readonly string[];
+      /** The index in `names` of the row's first field. */
+      readonly start: number;
+    }
+);
 
 export class QueryNotes {
   readonly #fields: FieldUse[] = [];
@@ -161,7 +174,7 @@ export class QueryNotes {
   }
 
   get fields(): readonly FieldUse[] {
-    return this.#fields.filter(({ column }) => column === undefined || this.#needed.has(column));
+    return this.#fields.filter(({ site }) => site.kind !== 'from' || this.#needed.has(site.column));
   }
 
   needs(column: RelColumn): void {

@@ -3,6 +3,9 @@ import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts'
 import { calleeIds } from '../../catalog/routines/derived-routines.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { routineSignature, usesOfRoutine } from '../../catalog/routines/routines.ts';
+import { typeOrArray } from '../../catalog/types/row-types.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import { namedPart, userTypeName } from '../../types/user-types.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -19,6 +22,25 @@ import { resolveStoredNames } from './upgrade.ts';
 
 export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   ...descriptorOperations('routine'),
+
+  /** A routine stores its parameter types as they were at its creation. Messages need their current names. */
+  *find(source, { id }) {
+    const routine = yield* source.descriptor(id);
+    if (routine?.kind !== 'routine') return undefined;
+    const parameters = [];
+    for (const parameter of routine.parameters) {
+      const named = userTypeName(namedPart(parameter.type));
+      const now = named && (yield* source.descriptor(named.oid));
+      const isRenamed =
+        now !== undefined && (now.name !== named?.name || now.schema !== named.schema);
+      const type = isRenamed ? typeOrArray(now, typeOid(parameter.type)) : undefined;
+      parameters.push(type === undefined ? parameter : { ...parameter, type });
+    }
+    return parameters.every((each, i) => each === routine.parameters[i])
+      ? routine
+      : { ...routine, parameters };
+  },
+
   describe: describeRoutine,
   drop: removeRoutine,
   remap: remapRoutine,

@@ -9,6 +9,7 @@ import { CLASS } from '../../catalog/system/oids.ts';
 import { TEMPORARY_IDS, TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import type { SchemaEntry, TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { withBuiltInSchemas } from '../../catalog/store/txn-catalog.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
 import { forgetPrivileges } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -50,7 +51,8 @@ export const SCHEMA_KIND: ObjectKind<SchemaEntry> = {
   *impliedDependencies(editor, { name, oid }) {
     const extensions = (yield* editor.catalog.extensions()).filter(({ schema }) => schema === name);
     const members = [
-      ...(yield* objectsIn(editor, name)).map(addressOf),
+      // The type of an extension is reached through the extension, because its fixed id says nothing of its age.
+      ...(yield* objectsIn(editor, name)).filter(({ id }) => !isFixedOid(id)).map(addressOf),
       ...extensions.map((each) => addressAt('extension', each.oid)),
     ];
     return members.map((member) => dependency(member, addressAt('schema', oid)));

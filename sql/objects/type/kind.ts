@@ -1,4 +1,5 @@
 /** User-defined types as catalog objects, and the row types and array types that come with other objects. */
+import { assert } from '../../../src/base/assert.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { typeOf } from '../../catalog/descriptors.ts';
@@ -9,7 +10,7 @@ import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { ENUM_ARRAY_OID_OFFSET, isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import type { RangeTypeName, SqlType } from '../../types/sql-type.ts';
 import { descriptorOperations, noComment, noDependencies, nothing } from '../common-operations.ts';
 import {
   ofTypeDefinition,
@@ -75,6 +76,23 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
       throw notSupported(`renaming type ${type.name} is not supported`);
     yield* requireFreeTypeName(editor, schema, name);
     if (type.attributes !== undefined) yield* editor.requireFreeName(schema, name);
+  },
+
+  /** A range type and its multirange type move separately, and each records the schema of both. */
+  *replace(editor, before, after) {
+    const { id, schema, ranges: had } = after;
+    if (had === undefined || schema === before.schema) return yield* editor.write(after);
+    const other = yield* editor.descriptor(
+      id === had.range.oid ? had.multirange.oid : had.range.oid,
+    );
+    assert(other?.kind === 'type', 'a range type has a multirange type');
+    const placed = (type: RangeTypeName): RangeTypeName => ({
+      ...type,
+      schema: type.oid === id ? schema : other.schema,
+    });
+    const ranges = { ...had, range: placed(had.range), multirange: placed(had.multirange) };
+    yield* editor.write({ ...after, ranges });
+    yield* editor.write({ ...other, ranges, version: other.version + 1 });
   },
 
   remap(type, ids) {
