@@ -25,9 +25,9 @@ export function sequenceLiteralsIn(expr: Expr): StringLiteral[] {
   const found: StringLiteral[] = [];
   const visit = (node: unknown): void => {
     if (typeof node !== 'object' || node === null) return;
-    const { kind, name, args } = node as Partial<Extract<Expr, { kind: 'function call' }>>;
-    const first = args?.[0];
-    if (kind === 'function call' && SEQUENCE_FUNCTIONS.has(name ?? '') && first !== undefined) {
+    const call = node as Expr;
+    const first = call.kind === 'function call' && isSequenceCall(call) ? call.args[0] : undefined;
+    if (first !== undefined) {
       const text = sequenceArgument(first);
       if (text.kind === 'string') found.push(text);
     }
@@ -35,6 +35,12 @@ export function sequenceLiteralsIn(expr: Expr): StringLiteral[] {
   };
   visit(expr);
   return found;
+}
+
+/** Tells the built-in sequence functions from user-defined functions of the same name, as far as the syntax can. */
+function isSequenceCall({ schema, name, args }: Extract<Expr, { kind: 'function call' }>): boolean {
+  if (!SEQUENCE_FUNCTIONS.has(name) || (schema ?? 'pg_catalog') !== 'pg_catalog') return false;
+  return name === 'setval' ? args.length > 1 : args.length === 1;
 }
 
 /** Strips the cast from `'s'::regclass`, which is the form that dumps and drivers write. */
