@@ -19,7 +19,7 @@ import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
-const VERSIONS = [1, 2, 3];
+const VERSIONS = [1, 2, 3, 4];
 const QUERIES = [
   'SELECT * FROM kinds ORDER BY id',
   'SELECT count(*), min(id), max(id), sum(id), sum(age) FROM people',
@@ -199,6 +199,18 @@ it('bulk-loaded rows, some of them later updated or deleted', async () => {
   expect(
     await rowsOf(client, 'SELECT id, right(t, 7) FROM loaded WHERE id IN (7, 8, 9, 3000)'),
   ).toBe('7 | changed\n3000 | xxx3000');
+  client.close();
+});
+
+it('the stored dependency graph', async () => {
+  cluster = await open('format-4');
+  const client = await cluster.connect(1);
+  expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
+  await expect(client.query('DROP TABLE graph.item')).rejects.toThrow('other objects depend on it');
+  await client.query('ALTER TABLE graph.item RENAME price TO cost');
+  await client.query('ALTER SEQUENCE graph.numbers RENAME TO ids');
+  expect(await rowsOf(client, 'INSERT INTO graph.item (cost) VALUES (5) RETURNING id')).toBe('3');
+  expect(await rowsOf(client, 'SELECT * FROM graph.report')).toBe('35');
   client.close();
 });
 
