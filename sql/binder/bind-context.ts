@@ -14,7 +14,7 @@ import type {
 } from '../catalog/descriptors.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
-import { isSignature } from '../catalog/routines/called-routines.ts';
+import { routinesCalled } from '../catalog/routines/called-routines.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { StoredNames, withoutTemporary } from '../catalog/stored-names.ts';
@@ -31,7 +31,7 @@ import { runsQueries } from '../functions/tablefunc/table-functions.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import type { RowStatement } from '../parser/ast/ast-change.ts';
 import type { QualifiedName, Query, WithClause } from '../parser/ast/ast.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Embedded, SqlType } from '../types/sql-type.ts';
 import { withoutDomain } from '../types/sql-type.ts';
 import { userTypeName } from '../types/user-types.ts';
 import type { RelationAccess, PrivilegesPort } from './access/access-log.ts';
@@ -442,11 +442,11 @@ export class BindContext {
    * Throws 42501 unless the user may execute the functions that a stored default or check calls. `held` is the list of
    * types and routines embedded with that expression.
    */
-  checkStoredCalls(held: readonly SqlType[] = []): void {
+  checkStoredCalls(held: readonly Embedded[] = []): void {
     const { caller } = this;
     if (caller === undefined) return;
     const { catalog } = this.#statement;
-    for (const { routine: copy } of held.filter(isSignature)) {
+    for (const copy of routinesCalled(held)) {
       // The embedded copy has no ACL, so look up the current descriptor.
       const routine = catalog.byId(copy.id);
       if (routine?.kind !== 'routine') continue;

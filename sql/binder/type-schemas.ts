@@ -4,14 +4,14 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
 import { isBuiltInType, typesOf } from '../catalog/types/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
-import { isUserRange, userTypeName } from '../types/user-types.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import { isType, isUserRange, userTypeName } from '../types/user-types.ts';
+import type { Embedded, SqlType } from '../types/sql-type.ts';
 import { isSystemFunctionName } from './calls/routine-calls.ts';
 
 /**
  * Returns the expression with a schema added to the name of each user-defined type and function that occurs in `types`.
  */
-export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
+export function withTypeSchemas(expr: Expr, types: readonly Embedded[]): Expr {
   const find = typesOf(types);
   const routines = routinesAmong(types);
   const change = (node: unknown): unknown => {
@@ -22,7 +22,7 @@ export function withTypeSchemas(expr: Expr, types: readonly SqlType[]): Expr {
         key,
         change(part),
       ]);
-      const range = types.find((type) => isRangeConstructorCall(node, type));
+      const range = types.filter(isType).find((type) => isRangeConstructorCall(node, type));
       const made = range ? userTypeName(range) : routines.find((routine) => calls(node, routine));
       return { ...Object.fromEntries(parts), ...(made && { schema: made.schema }) };
     }

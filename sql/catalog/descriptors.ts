@@ -12,7 +12,7 @@ import type { CheckOption } from '../parser/ast/ast-schema.ts';
 import type { Collation } from '../types/text/collation.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Enumeration } from '../types/enumeration.ts';
-import type { SqlType, DomainDefinition } from '../types/sql-type.ts';
+import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
 import { typeOfCatalog } from '../types/sql-type.ts';
 import type { Acl } from './roles/acl.ts';
 import type { Owned } from './roles/role-privileges.ts';
@@ -44,8 +44,8 @@ export interface ColumnDescriptor {
   /** OID of the default or generation expression. */
   readonly defaultOid?: number | undefined;
   readonly tuning?: ColumnTuning | undefined;
-  /** The user-defined types and function signatures that the default expression names. */
-  readonly defaultTypes?: readonly SqlType[] | undefined;
+  /** The user-defined types and functions that the default expression names. */
+  readonly defaultTypes?: readonly Embedded[] | undefined;
   /** The text set by COMMENT ON. */
   readonly comment?: string | undefined;
   /** Privileges on this column, in addition to those on the table. */
@@ -97,8 +97,8 @@ export interface IndexExpression {
   /** The expression as SQL text, with unqualified column names. */
   readonly sql: string;
   readonly type: SqlType;
-  /** The user-defined types and function signatures that the expression names. */
-  readonly types?: readonly SqlType[] | undefined;
+  /** The user-defined types and functions that the expression names. */
+  readonly types?: readonly Embedded[] | undefined;
 }
 
 export interface IndexDescriptor {
@@ -117,8 +117,8 @@ export interface IndexDescriptor {
   readonly parameters?: readonly string[] | undefined;
   /** The predicate of a partial index, as SQL text. Only rows that satisfy it have entries. */
   readonly where?: string | undefined;
-  /** The user-defined types and function signatures that `where` names. */
-  readonly whereTypes?: readonly SqlType[] | undefined;
+  /** The user-defined types and functions that `where` names. */
+  readonly whereTypes?: readonly Embedded[] | undefined;
   /** The ids of the INCLUDE columns, which are not part of the key. */
   readonly includedIds?: readonly number[] | undefined;
   /** NULLS NOT DISTINCT: the unique index treats NULLs as equal. */
@@ -149,8 +149,8 @@ export interface IndexDescriptor {
 }
 
 export interface CheckDescriptor {
-  /** The user-defined types and function signatures that `sql` names. */
-  readonly types?: readonly SqlType[] | undefined;
+  /** The user-defined types and functions that `sql` names. */
+  readonly types?: readonly Embedded[] | undefined;
   /** True if the constraint is only inherited from a parent table and not also defined locally. */
   readonly isInherited?: boolean | undefined;
   /** NO INHERIT: child tables do not inherit the constraint. */

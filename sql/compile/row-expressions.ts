@@ -29,7 +29,7 @@ import { foldScalar, foldCheapParts } from './fold.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { SYSTEM_ONLY } from '../catalog/types/collations.ts';
 import { parseExpression } from '../parser/parse.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { FOLD_CONTEXT } from './fold-context.ts';
 import type { Compiled } from './frame.ts';
@@ -53,7 +53,7 @@ function noQuery(): never {
  */
 export function contextOf(
   text: string,
-  types: readonly SqlType[] = [],
+  types: readonly Embedded[] = [],
   parameterTypes: readonly SqlType[] = [],
   configuration: FindConfiguration = () => undefined,
 ): BindContext {
@@ -141,7 +141,7 @@ export function bindDomainCondition(
   base: SqlType,
   expr: Expr,
   text: string,
-  types: readonly SqlType[] = [],
+  types: readonly Embedded[] = [],
 ): { readonly ctx: BindContext; readonly scalar: Scalar; readonly value: number } {
   const ctx = contextOf(text, [base, ...types]);
   const column = ctx.newColumn('value', base);

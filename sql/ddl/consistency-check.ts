@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import { isSignature } from '../catalog/routines/called-routines.ts';
+import { descriptorOf } from '../catalog/routines/called-routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { decodeName } from '../catalog/store/descriptor-codec.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
@@ -19,7 +19,7 @@ import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { relationOfText } from '../parser/names/relation-names.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
-import { partsOf, userTypeName } from '../types/user-types.ts';
+import { isType, partsOf, userTypeName } from '../types/user-types.ts';
 import { graphRowsOf, storedGraphRows } from './dependency-graph.ts';
 import type { ObjectKinds } from './object-kind.ts';
 import { findObject, referencesOf } from './object-kind.ts';
@@ -85,11 +85,11 @@ function* staleCopies(holder: Descriptor, all: Descriptors): Iterable<string> {
   // The loop also visits the types that it appends.
   const types = [...typesEmbeddedIn(holder)];
   for (const type of types) {
-    if (isSignature(type)) {
-      const now = all.get(type.routine.id);
-      const isCurrent =
-        now?.kind === 'routine' && routineSummary(now) === routineSummary(type.routine);
-      if (!isCurrent) yield `has an outdated copy of function ${type.routine.name}`;
+    if (!isType(type)) {
+      const copy = descriptorOf(type);
+      const now = all.get(copy.id);
+      if (now?.kind !== 'routine' || routineSummary(now) !== routineSummary(copy))
+        yield `has an outdated copy of function ${copy.name}`;
       continue;
     }
     const { oid = 0, name } = userTypeName(type) ?? {};

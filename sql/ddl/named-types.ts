@@ -5,14 +5,14 @@
 import type { Steps } from '../../src/base/steps.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
 import { typeOid } from '../types/sql-type.ts';
-import type { RecordField, SqlType } from '../types/sql-type.ts';
+import type { Embedded, RecordField, SqlType } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import { isSystemFunctionName } from '../binder/calls/routine-calls.ts';
 import { typeOf } from '../catalog/descriptors.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
-import { isSignature, routinesAmong, signatureType } from '../catalog/routines/called-routines.ts';
+import { embeddedCopyOf, routinesCalled } from '../catalog/routines/called-routines.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { contextIn } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -35,7 +35,7 @@ export function* typesNamedIn(
   editor: SchemaEditor,
   expr: Expr,
   over: readonly Column[] = [],
-): Steps<readonly SqlType[] | undefined> {
+): Steps<readonly Embedded[] | undefined> {
   const found = new Map<number, SqlType>();
   for (const name of typeNamesIn(expr)) {
     const type = (yield* editor.typesFor(name))(name.schema, name.name);
@@ -46,10 +46,10 @@ export function* typesNamedIn(
     if (type !== undefined) found.set(type.oid, type);
   }
   for (const type of found.values()) yield* requireTypeUsage(editor, type);
-  for (const routine of yield* routinesCalledIn(editor, expr, over)) {
-    found.set(routine.id, signatureType(routine));
-  }
-  return found.size === 0 ? undefined : [...found.values()];
+  const routines = new Map(
+    (yield* routinesCalledIn(editor, expr, over)).map((each) => [each.id, embeddedCopyOf(each)]),
+  );
+  return found.size + routines.size === 0 ? undefined : [...found.values(), ...routines.values()];
 }
 
 /**
@@ -61,11 +61,11 @@ export function* typesNamedTransitively(
   editor: SchemaEditor,
   expr: Expr,
   over: readonly Column[],
-): Steps<readonly SqlType[] | undefined> {
+): Steps<readonly Embedded[] | undefined> {
   const own = yield* typesNamedIn(editor, expr, over);
   if (own === undefined) return undefined;
-  const routines = new Map(routinesAmong(own.filter(isSignature)).map((each) => [each.id, each]));
-  const within: SqlType[] = [];
+  const routines = new Map(routinesCalled(own).map((each) => [each.id, each]));
+  const within: Embedded[] = [];
   // The loop also visits the routines that it adds to the map, each only once.
   for (const routine of routines.values()) {
     const named = yield* namedByBody(editor, routine);
@@ -73,7 +73,7 @@ export function* typesNamedTransitively(
     for (const called of named.routines) {
       if (routines.has(called.id)) continue;
       routines.set(called.id, called);
-      within.push(signatureType(called));
+      within.push(embeddedCopyOf(called));
     }
   }
   return [...own, ...within];

@@ -21,16 +21,17 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { defaultAfter, typesAfter } from '../plan/domain-expressions.ts';
 import { withLabelsRenamed } from '../plan/renamed-types.ts';
-import type { RecordField, SqlType } from '../types/sql-type.ts';
+import type { Embedded, RecordField, SqlType } from '../types/sql-type.ts';
 import { recordOf, typeOid } from '../types/sql-type.ts';
 import { displayName } from '../types/type-registry.ts';
 import {
-  keepsLabels,
-  hasCollatedFields,
   embedsType,
-  userTypeName,
+  hasCollatedFields,
+  isType,
+  keepsLabels,
   mapFields,
   partsOf,
+  userTypeName,
 } from '../types/user-types.ts';
 import { descriptorsEmbedding, descriptorsReferring } from './dependency-graph.ts';
 import { bindInTxn } from './names-in-txn.ts';
@@ -81,8 +82,8 @@ export function* propagateTypeChange(
 
 function checkTypeComplexity(type: SqlType): void {
   let count = 0;
-  const visit = (part: SqlType, depth: number): void => {
-    if (depth > 0 && userTypeName(part)?.oid === typeOid(type)) {
+  const visit = (part: Embedded, depth: number): void => {
+    if (depth > 0 && isType(part) && userTypeName(part)?.oid === typeOid(type)) {
       const message = `composite type ${displayName(type)} cannot be made a member of itself`;
       throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
     }

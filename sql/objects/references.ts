@@ -14,7 +14,7 @@ import type {
 } from '../catalog/descriptors.ts';
 import { relationTextsIn } from '../catalog/named-relations.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
-import { isSignature, routinesAmong } from '../catalog/routines/called-routines.ts';
+import { descriptorOf, routinesCalled } from '../catalog/routines/called-routines.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
@@ -26,20 +26,18 @@ import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { enumOidOf } from '../types/enumeration.ts';
-import type { DomainDefinition, SqlType } from '../types/sql-type.ts';
+import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
-import { partsOf, userTypeName } from '../types/user-types.ts';
+import { isType, partsOf, userTypeName } from '../types/user-types.ts';
 
-/** Returns the edges to the user-defined types in `types`, and to the routines whose signatures are among them. */
-export function onTypes(from: Address, types: readonly SqlType[] = []): Dependency[] {
-  const edges: Dependency[] = [];
-  for (const type of types) {
-    const id = enumOidOf(typeOid(type));
-    if (isSignature(type)) edges.push(dependency(from, addressAt('routine', type.routine.id)));
-    else if (id >= FIRST_OBJECT_ID)
-      edges.push(dependency(from, addressAt(id === typeOid(type) ? 'type' : 'array type', id)));
-  }
-  return edges;
+/** Returns the edges to the user-defined types and functions in `types`. */
+export function onTypes(from: Address, types: readonly Embedded[] = []): Dependency[] {
+  return types.flatMap((each) => {
+    if (!isType(each)) return dependency(from, addressOf(descriptorOf(each)));
+    const id = enumOidOf(typeOid(each));
+    if (id < FIRST_OBJECT_ID) return [];
+    return dependency(from, addressAt(id === typeOid(each) ? 'type' : 'array type', id));
+  });
 }
 
 /**
@@ -49,19 +47,16 @@ export function onTypes(from: Address, types: readonly SqlType[] = []): Dependen
 export function onTypesTransitively(
   from: Address,
   sql: string | undefined,
-  types: readonly SqlType[] = [],
+  types: readonly Embedded[] = [],
 ): Dependency[] {
-  if (sql === undefined || !types.some(isSignature)) return onTypes(from, types);
-  const ofBodies = routinesAmong(types.filter(isSignature)).flatMap(
-    (each) => resolvedBodyOf(each)?.uses ?? [],
-  );
-  if (ofBodies.length === 0) return onTypes(from, types);
+  const ofBodies = routinesCalled(types).flatMap((each) => resolvedBodyOf(each)?.uses ?? []);
+  if (sql === undefined || ofBodies.length === 0) return onTypes(from, types);
   const expr = parseExpression(sql);
   const names = new Set([...callsIn(expr), ...typeNamesIn(expr)].map(({ name }) => name));
-  const isOnlyOfBody = (type: SqlType): boolean => {
-    const [id, name = ''] = isSignature(type)
-      ? [type.routine.id, type.routine.name]
-      : [typeOid(type), userTypeName(type)?.name];
+  const isOnlyOfBody = (each: Embedded): boolean => {
+    const { id, name = '' } = isType(each)
+      ? { id: typeOid(each), name: userTypeName(each)?.name }
+      : descriptorOf(each);
     return !names.has(name) && ofBodies.some(({ relationId }) => relationId === id);
   };
   return onTypes(
@@ -177,10 +172,11 @@ export function ofTypeDefinition(
   const embed = (kind: Address['kind'], id = 0): void => {
     if (id >= FIRST_OBJECT_ID) edges.push(dependency(own, addressAt(kind, id), 'embedded'));
   };
-  const visit = (part: SqlType): void => {
-    if (isSignature(part)) embed('routine', part.routine.id);
-    embed('type', userTypeName(part)?.oid);
-    embed('collation', part.collation?.oid);
+  const visit = (part: Embedded): void => {
+    if (isType(part)) {
+      embed('type', userTypeName(part)?.oid);
+      embed('collation', part.collation?.oid);
+    } else embed('routine', descriptorOf(part).id);
     partsOf(part).forEach(visit);
   };
   typesEmbeddedIn(holder).forEach(visit);

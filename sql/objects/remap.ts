@@ -1,13 +1,13 @@
 /** Replaces the descriptor ids in the structures that many kinds of descriptors contain, for a copy of a database. */
-import { isSignature } from '../catalog/routines/called-routines.ts';
+import { descriptorOf } from '../catalog/routines/called-routines.ts';
 import type { Callee } from '../catalog/routines/derived-routines.ts';
 import type { ViewUse } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
 import { mapDictionaries } from '../catalog/types/search-objects.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
-import type { SqlType, DomainDefinition } from '../types/sql-type.ts';
-import { mapFields } from '../types/user-types.ts';
+import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
+import { isType, mapFields } from '../types/user-types.ts';
 
 export function remapType(type: SqlType, ids: IdMap): SqlType {
   const { oid, element, fields, domain, collation, multirange } = type;
@@ -19,15 +19,16 @@ export function remapType(type: SqlType, ids: IdMap): SqlType {
     ...(domain && { domain: { ...domain, ...remapDomain(domain, ids), oid: ids(domain.oid) } }),
     ...(collation && { collation: { ...collation, oid: ids(collation.oid) } }),
     ...(multirange && { multirange: { ...multirange, oid: ids(multirange.oid) } }),
-    ...(isSignature(type) && { routine: remapRoutine(type.routine, ids) }),
   };
 }
 
 export function remapTypes(
-  types: readonly SqlType[] | undefined,
+  types: readonly Embedded[] | undefined,
   ids: IdMap,
-): readonly SqlType[] | undefined {
-  return types?.map((type) => remapType(type, ids));
+): readonly Embedded[] | undefined {
+  return types?.map((each) =>
+    isType(each) ? remapType(each, ids) : remapRoutine(descriptorOf(each), ids),
+  );
 }
 
 export function remapFields<T extends { readonly type: SqlType }>(

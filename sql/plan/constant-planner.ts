@@ -51,13 +51,13 @@ import { printExpression } from '../parser/print/print.ts';
 import type { Datum } from '../types/datum.ts';
 import { hasTypeDefinition } from '../types/sql-type.ts';
 import { displayName, formatType } from '../types/type-registry.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { TableCheck } from './changes/change-writing.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
-import { migrateValue } from '../types/user-types.ts';
+import { mapEmbedded, migrateValue } from '../types/user-types.ts';
 import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
@@ -98,7 +98,7 @@ export class ConstantPlanner {
     return { type: scalar.type, value };
   }
 
-  columnDefault(sql: string, type: SqlType, named?: readonly SqlType[]): Computed {
+  columnDefault(sql: string, type: SqlType, named?: readonly Embedded[]): Computed {
     if (hasTypeDefinition(type) || named !== undefined) {
       return computed(boundDefault(parseExpression(sql), { name: 'value', type }, sql, named));
     }
@@ -274,7 +274,7 @@ function withType(
     const { defaultSql: sql, defaultTypes: named, generatedSql } = column;
     const type = typeAfter(column.type);
     const missing = migrateValue(column.missing, column.type, type);
-    const changed = { ...column, type, missing, defaultTypes: named?.map(typeAfter) };
+    const changed = { ...column, type, missing, defaultTypes: mapEmbedded(named, typeAfter) };
     if (generatedSql !== undefined) {
       const { ctx } = bindGenerated(table, column, parseExpression(generatedSql), generatedSql);
       return { ...changed, generatedSql: withTypeRenamed(generatedSql, ctx, before, after) };
@@ -287,12 +287,12 @@ function withType(
   const checks = table.checks.map((check) => {
     const { ctx } = bindRow(table, parseExpression(check.sql), check.sql, 'check constraints');
     const sql = withTypeRenamed(check.sql, ctx, before, after);
-    return { ...check, sql, types: check.types?.map(typeAfter) };
+    return { ...check, sql, types: mapEmbedded(check.types, typeAfter) };
   });
   const expressionAfter = ({ sql, type, types }: IndexExpression): IndexExpression => {
     const { ctx } = bindValue(table, parseExpression(sql), sql, 'index expressions');
     const now = withTypeRenamed(sql, ctx, before, after);
-    return { sql: now, type: typeAfter(type), types: types?.map(typeAfter) };
+    return { sql: now, type: typeAfter(type), types: mapEmbedded(types, typeAfter) };
   };
   const conditionAfter = (sql: string): string => {
     const { ctx } = bindRow(table, parseExpression(sql), sql, 'index predicates');
@@ -301,7 +301,7 @@ function withType(
   const indexes = table.indexes.map((index) => ({
     ...index,
     where: index.where === undefined ? undefined : conditionAfter(index.where),
-    whereTypes: index.whereTypes?.map(typeAfter),
+    whereTypes: mapEmbedded(index.whereTypes, typeAfter),
     columns: index.columns.map((column) => {
       const { expression } = column;
       return expression === undefined
@@ -321,7 +321,7 @@ function boundDefault(
   expr: Expr,
   column: NamedType,
   text: string,
-  named: readonly SqlType[] = [],
+  named: readonly Embedded[] = [],
 ): Scalar {
   return bindDefaultIn(contextOf(text, [column.type, ...named]), expr, column);
 }
@@ -357,7 +357,7 @@ function defaultSql(
   expr: Expr,
   column: NamedType,
   text: string,
-  types: readonly SqlType[],
+  types: readonly Embedded[],
 ): string {
   if (expr.kind === 'column ref') {
     const ctx = contextOf(text);

@@ -7,7 +7,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
-import type { Domain, DomainCheck, SqlType } from '../types/sql-type.ts';
+import type { Domain, DomainCheck, Embedded, SqlType } from '../types/sql-type.ts';
 import type { TypeMap } from '../types/user-types.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
@@ -17,7 +17,7 @@ import { withTypeRenamed } from './renamed-types.ts';
  * Validates a domain's CHECK expression and returns the text to store. `types` are the types that it names. As in
  * PostgreSQL, errors have no position.
  */
-export function domainCheckSql(expr: Expr, base: SqlType, types: readonly SqlType[] = []): string {
+export function domainCheckSql(expr: Expr, base: SqlType, types: readonly Embedded[] = []): string {
   try {
     bindDomainCondition(base, expr, '', types);
   } catch (error) {
@@ -52,7 +52,7 @@ function rewriteDomain(domain: Domain, before: SqlType, after: SqlType): Domain 
 /** Rewrites a default for the change of a type. `types` are the default's own type, followed by those that it names. */
 export function defaultAfter(
   sql: string,
-  types: readonly [SqlType, ...SqlType[]],
+  types: readonly [SqlType, ...Embedded[]],
   before: SqlType,
   after: SqlType,
 ): string {

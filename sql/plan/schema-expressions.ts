@@ -1,7 +1,7 @@
 /** The interface through which DDL statements use the binder. */
 import type { Expr, Query } from '../parser/ast/ast.ts';
 import type { Datum } from '../types/datum.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type {
   ColumnDescriptor,
@@ -21,7 +21,7 @@ export interface SchemaExpressions {
    * Checks that a default expression can be assigned to the column, and returns its SQL text. `named` lists the
    * user-defined types that the expression names.
    */
-  defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly SqlType[]): string;
+  defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly Embedded[]): string;
   checkSql(expr: Expr, table: TableDescriptor): string;
   generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
   /** Binds an index expression. Fails with 42P17 if the expression is not immutable. */
@@ -42,9 +42,9 @@ export interface SchemaExpressions {
    * Evaluates a default expression once. Returns undefined if the expression is volatile or may have to wait, as
    * `nextval()` does.
    */
-  constantOf(sql: string, type: SqlType, named?: readonly SqlType[]): Datum | undefined;
+  constantOf(sql: string, type: SqlType, named?: readonly Embedded[]): Datum | undefined;
   /** Returns a function that evaluates a default expression for one row. The function may throw `EvaluationWait`. */
-  valueOf(sql: string, type: SqlType, named?: readonly SqlType[]): () => Datum;
+  valueOf(sql: string, type: SqlType, named?: readonly Embedded[]): () => Datum;
   /** Returns a function that throws if a value violates the constraints of a domain within `type`. */
   valueCheck(type: SqlType): (value: Datum) => void;
   /** Binds the query of a view. Throws `CatalogMiss` for a name that `names` has not loaded yet. */

@@ -20,7 +20,7 @@ import type { EvalContext } from '../functions/eval-context.ts';
 import type { PrivilegesPort } from '../binder/access/access-log.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { ResultColumn } from '../types/result-column.ts';
 import type { StatisticsOf } from '../optimize/optimizer.ts';
 import type { Calls } from '../binder/bind-context.ts';
@@ -203,7 +203,7 @@ export interface StatementPlanner {
    * Compiles a column default from the SQL text in its descriptor. `named` lists the user-defined types that the text
    * names.
    */
-  columnDefault(sql: string, type: SqlType, named?: readonly SqlType[]): Computed;
+  columnDefault(sql: string, type: SqlType, named?: readonly Embedded[]): Computed;
   /** Compiles a CHECK constraint. A row passes if the result is true or NULL. */
   check(table: TableDescriptor, check: CheckDescriptor, evalContext: EvalContext): Predicate;
   /**

@@ -3,7 +3,7 @@
  * are evaluated without a session, so calls nested inside their functions are checked here too, by inspecting the
  * function bodies.
  */
-import { isSignature } from '../catalog/routines/called-routines.ts';
+import { routinesCalled } from '../catalog/routines/called-routines.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
@@ -11,12 +11,12 @@ import { ownerOf } from '../catalog/roles/role-privileges.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { parseExpression } from '../parser/parse.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Embedded } from '../types/sql-type.ts';
 import { isCall, nodesIn, nodesOf } from './body-nodes.ts';
 
 export interface StoredExpression {
   /** The types and function copies that are stored with the expression. */
-  readonly types?: readonly SqlType[] | undefined;
+  readonly types?: readonly Embedded[] | undefined;
   /** The expression's text. Set only if `types` also includes the functions that are called indirectly. */
   readonly sql?: string | undefined;
 }
@@ -26,7 +26,7 @@ export interface StoredExpression {
  * descriptors.
  */
 export function routineIdsOf({ types = [] }: StoredExpression): readonly number[] {
-  return types.filter(isSignature).map(({ routine }) => routine.id);
+  return routinesCalled(types).map(({ id }) => id);
 }
 
 /**

@@ -99,6 +99,16 @@ export interface RecordField {
   readonly type: SqlType;
 }
 
+/** The signature of a function that a stored expression calls. The catalog adds the rest (called-routines.ts). */
+export interface CalledRoutine {
+  readonly kind: 'routine';
+  readonly parameters: readonly { readonly type: SqlType }[];
+  readonly result: SqlType;
+}
+
+/** A copy of a type or function, which is stored with an expression so that the expression binds without the catalog. */
+export type Embedded = SqlType | CalledRoutine;
+
 export interface DomainCheck {
   readonly oid: number;
   readonly name: string;
@@ -107,8 +117,8 @@ export interface DomainCheck {
   /** True if the constraint was added as NOT VALID, so older values may violate it. */
   readonly isNotValidated?: boolean | undefined;
   readonly comment?: string | undefined;
-  /** The user-defined types that `sql` refers to. */
-  readonly types?: readonly SqlType[] | undefined;
+  /** The user-defined types and functions that `sql` refers to. */
+  readonly types?: readonly Embedded[] | undefined;
 }
 
 export interface DomainDefinition {
@@ -116,8 +126,8 @@ export interface DomainDefinition {
   readonly base: SqlType;
   readonly isNotNull: boolean;
   readonly defaultSql?: string | undefined;
-  /** The user-defined types that the default expression refers to. */
-  readonly defaultTypes?: readonly SqlType[] | undefined;
+  /** The user-defined types and functions that the default expression refers to. */
+  readonly defaultTypes?: readonly Embedded[] | undefined;
   readonly checks: readonly DomainCheck[];
 }
 

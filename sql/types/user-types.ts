@@ -7,7 +7,14 @@
  */
 import type { Datum } from './datum.ts';
 import { rankOfLabel } from './enumeration.ts';
-import type { Domain, RangeTypeName, RecordField, SqlType, UserTypeName } from './sql-type.ts';
+import type {
+  Domain,
+  Embedded,
+  RangeTypeName,
+  RecordField,
+  SqlType,
+  UserTypeName,
+} from './sql-type.ts';
 import { arrayOf, multirangeTypeOf } from './type-registry.ts';
 import { withoutDomain } from './sql-type.ts';
 import { must } from '../../src/base/assert.ts';
@@ -74,11 +81,17 @@ export function namedPart(type: SqlType): SqlType {
   return type.name === 'array' && type.domain === undefined ? (type.element ?? type) : type;
 }
 
+export function isType(each: Embedded): each is SqlType {
+  return !('kind' in each);
+}
+
 /**
- * Returns the direct dependencies of a type: its component types, and the types that a domain's expressions refer to.
+ * Returns the direct dependencies of a type: its component types, and what a domain's expressions refer to. Those of a
+ * function are the types of its parameters, followed by that of its result.
  */
-export function partsOf(type: SqlType): readonly SqlType[] {
-  const { domain, element, fields } = type;
+export function partsOf(whole: Embedded): readonly Embedded[] {
+  if (!isType(whole)) return [...whole.parameters.map(({ type }) => type), whole.result];
+  const { domain, element, fields } = whole;
   if (domain !== undefined) {
     const { base, defaultTypes = [], checks } = domain;
     return [base, ...defaultTypes, ...checks.flatMap(({ types = [] }) => types)];
@@ -87,18 +100,19 @@ export function partsOf(type: SqlType): readonly SqlType[] {
 }
 
 /** Returns the user-defined types among `types` and nested in them, outermost first. */
-export function userTypesIn(types: readonly SqlType[]): SqlType[] {
+export function userTypesIn(types: readonly Embedded[]): SqlType[] {
   const found: SqlType[] = [];
-  const visit = (type: SqlType): void => {
-    if (userTypeName(type) !== undefined) found.push(type);
-    partsOf(type).forEach(visit);
+  const visit = (each: Embedded): void => {
+    if (isType(each) && userTypeName(each) !== undefined) found.push(each);
+    partsOf(each).forEach(visit);
   };
   types.forEach(visit);
   return found;
 }
 
-export function embedsType(type: SqlType, oid: number): boolean {
-  return userTypeName(type)?.oid === oid || partsOf(type).some((part) => embedsType(part, oid));
+export function embedsType(whole: Embedded, oid: number): boolean {
+  if (isType(whole) && userTypeName(whole)?.oid === oid) return true;
+  return partsOf(whole).some((part) => embedsType(part, oid));
 }
 
 /** Returns whether the type is a domain or contains one. */
@@ -142,9 +156,21 @@ function mapDomain(domain: Domain, map: TypeMap): Domain {
   return {
     ...domain,
     base: map(domain.base),
-    defaultTypes: domain.defaultTypes?.map(map),
-    checks: domain.checks.map((check) => ({ ...check, types: check.types?.map(map) })),
+    defaultTypes: mapEmbedded(domain.defaultTypes, map),
+    checks: domain.checks.map((check) => ({ ...check, types: mapEmbedded(check.types, map) })),
   };
+}
+
+/** Maps the types in a list, and those in the signatures of its functions. */
+export function mapEmbedded(
+  all: readonly Embedded[] | undefined,
+  map: TypeMap,
+): readonly Embedded[] | undefined {
+  return all?.map((each) =>
+    isType(each)
+      ? map(each)
+      : { ...each, parameters: mapFields(each.parameters, map), result: map(each.result) },
+  );
 }
 
 export function mapFields<T extends { readonly type: SqlType }>(

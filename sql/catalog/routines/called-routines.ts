@@ -1,57 +1,40 @@
 /**
- * Embeds the functions that a stored expression calls (a default, a check or an index expression) in the descriptor
- * that holds the expression. Each function is stored among the expression's types as a signature: a record type made of
- * its parameter and result types. The descriptor alone is then enough to bind the expression, and the signature follows
- * changes to those types like any other record type.
+ * The functions that a stored expression calls (a default, a check or an index expression). The descriptor that holds
+ * the expression embeds a copy of each, so it is enough to bind the expression. The signature of a copy follows changes
+ * to its types.
  */
-import { must } from '../../../src/base/assert.ts';
-import { userTypesIn, partsOf } from '../../types/user-types.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { recordOf, typeOid } from '../../types/sql-type.ts';
+import { isType, partsOf, userTypesIn } from '../../types/user-types.ts';
+import type { CalledRoutine, Embedded } from '../../types/sql-type.ts';
+import { typeOid } from '../../types/sql-type.ts';
 import type { CatalogNames } from '../catalog-names.ts';
 import type { RoutineDescriptor } from './routines.ts';
 
-interface Signature extends SqlType {
-  readonly routine: RoutineDescriptor;
+export function embeddedCopyOf(routine: RoutineDescriptor): RoutineDescriptor {
+  return { ...routine, acl: undefined, comment: undefined };
 }
 
-export function signatureType(routine: RoutineDescriptor): Signature {
-  const types = [...routine.parameters.map(({ type }) => type), routine.result];
-  const bare = { ...routine, acl: undefined, comment: undefined };
-  return { ...recordOf(types.map((type) => ({ name: '', type }))), routine: bare };
+/** An embedded function is always a whole descriptor, of which `sql/types` knows only the signature. */
+export function descriptorOf(called: CalledRoutine): RoutineDescriptor {
+  return called as RoutineDescriptor;
 }
 
-export function isSignature(type: SqlType): type is Signature {
-  return 'routine' in type;
-}
-
-const routines = new WeakMap<Signature, RoutineDescriptor>();
-
-function routineOf(signature: Signature): RoutineDescriptor {
-  let routine = routines.get(signature);
-  if (routine === undefined) {
-    const types = partsOf(signature);
-    const parameters = signature.routine.parameters.map((each, i) => {
-      return { ...each, type: must(types[i]) };
-    });
-    routine = { ...signature.routine, parameters, result: must(types.at(-1)) };
-    routines.set(signature, routine);
-  }
-  return routine;
+/** Returns the routines that are stored with one expression. */
+export function routinesCalled(types: readonly Embedded[]): RoutineDescriptor[] {
+  return types.flatMap((each) => (isType(each) ? [] : descriptorOf(each)));
 }
 
 /** Returns the routines embedded in `types`, including those that nested domains call. */
-export function routinesAmong(types: readonly SqlType[]): RoutineDescriptor[] {
+export function routinesAmong(types: readonly Embedded[]): RoutineDescriptor[] {
   const found: RoutineDescriptor[] = [];
-  const visit = (type: SqlType): void => {
-    if (isSignature(type)) found.push(routineOf(type));
-    else partsOf(type).forEach(visit);
+  const visit = (each: Embedded): void => {
+    if (isType(each)) partsOf(each).forEach(visit);
+    else found.push(descriptorOf(each));
   };
   types.forEach(visit);
   return found;
 }
 
-export function routinesOf(types: readonly SqlType[]): NonNullable<CatalogNames['routines']> {
+export function routinesOf(types: readonly Embedded[]): NonNullable<CatalogNames['routines']> {
   return (schema, name) => {
     const named = routinesAmong(types).filter(
       (each) => each.name === name && each.schema === (schema ?? each.schema),
@@ -62,7 +45,7 @@ export function routinesOf(types: readonly SqlType[]): NonNullable<CatalogNames[
 
 /** Finds the functions and types among `types` by id, for text whose names were resolved when it was stored. */
 export function embeddedLookups(
-  types: readonly SqlType[],
+  types: readonly Embedded[],
 ): Pick<CatalogNames, 'byId' | 'embeddedType'> {
   return {
     byId: (id) => routinesAmong(types).find((routine) => routine.id === id),

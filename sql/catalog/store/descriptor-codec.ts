@@ -6,8 +6,8 @@
 import { internalError } from '../../errors/sql-error.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
 import type { Datum } from '../../types/datum.ts';
-import { hasTypeDefinition } from '../../types/sql-type.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import { hasTypeDefinition, recordOf } from '../../types/sql-type.ts';
+import type { Embedded, SqlType } from '../../types/sql-type.ts';
 import { typeOfOid } from '../../types/type-registry.ts';
 import type {
   ColumnDescriptor,
@@ -17,11 +17,13 @@ import type {
 } from '../descriptors.ts';
 import { hasDeferrableKeys, isPlainIndex, typeOf } from '../descriptors.ts';
 import { withDerivedOids } from '../tables/part-oids.ts';
-import { embedsType, userTypesIn, partsOf } from '../../types/user-types.ts';
+import { embedsType, isType, partsOf, userTypesIn } from '../../types/user-types.ts';
 import { typesEmbeddedIn } from '../types/embedded-types.ts';
 import { isExclusion } from '../tables/exclusion.ts';
 import { isSearchObject } from '../types/search-objects.ts';
 import { routinesAmong } from '../routines/called-routines.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { RoutineDescriptor } from '../routines/routines.ts';
 
 const FORMAT = 1;
 /**
@@ -154,10 +156,9 @@ function hasDerivedParts(relation: TableDescriptor | ViewDescriptor): boolean {
   );
 }
 
-function hasModuleOrRangeType(type: SqlType): boolean {
-  return (
-    type.name === 'module' || type.subtype !== undefined || partsOf(type).some(hasModuleOrRangeType)
-  );
+function hasModuleOrRangeType(each: Embedded): boolean {
+  if (isType(each) && (each.name === 'module' || each.subtype !== undefined)) return true;
+  return partsOf(each).some(hasModuleOrRangeType);
 }
 
 function hasUserTypes(relation: TableDescriptor | ViewDescriptor): boolean {
@@ -186,7 +187,9 @@ function storedForm(value: unknown): unknown {
   if (typeof value === 'bigint') return { bigint: value.toString() };
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) {
-    const items = value.map(storedForm);
+    const items = value.map((item: unknown) =>
+      storedForm(isCalledRoutine(item) ? toStoredRoutine(item) : item),
+    );
     return items.every((item, i) => item === value[i]) ? value : items;
   }
   let fields = value as Record<string, unknown>;
@@ -196,6 +199,31 @@ function storedForm(value: unknown): unknown {
     if (stored !== field) fields = { ...fields, [key]: stored };
   }
   return fields;
+}
+
+/**
+ * The stored form of an embedded function, as all releases read it: a record type whose fields are the signature. Older
+ * releases apply a type change only to these fields, so they override the types in `routine`.
+ */
+interface StoredRoutine extends SqlType {
+  readonly routine: RoutineDescriptor;
+}
+
+function isCalledRoutine(item: unknown): item is RoutineDescriptor {
+  return (item as Partial<Descriptor> | null | undefined)?.kind === 'routine';
+}
+
+function toStoredRoutine(routine: RoutineDescriptor): StoredRoutine {
+  const types = [...routine.parameters.map(({ type }) => type), routine.result];
+  return { ...recordOf(types.map((type) => ({ name: '', type }))), routine };
+}
+
+function fromStoredRoutine({ routine, fields = [] }: StoredRoutine): RoutineDescriptor {
+  const parameters = routine.parameters.map((each, i) => ({
+    ...each,
+    type: (fields[i] ?? each).type,
+  }));
+  return { ...routine, parameters, result: must(fields.at(-1)).type };
 }
 
 function encodeMissing({ type, missing }: ColumnDescriptor): string | null {
@@ -214,6 +242,7 @@ function revive(value: unknown): unknown {
   }
   if ('bigint' in value) return BigInt((value as { bigint: string }).bigint);
   if ('oid' in value && 'modifier' in value) {
+    if ('routine' in value) return fromStoredRoutine(value as StoredRoutine);
     if (hasTypeDefinition(value as SqlType)) return value;
     const { oid, modifier, collation } = value as SqlType;
     const type = typeOfOid(oid, modifier);

@@ -3,7 +3,7 @@
  * its expressions name.
  */
 import { partsOf } from '../../types/user-types.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import type { Embedded } from '../../types/sql-type.ts';
 import type {
   ColumnDescriptor,
   Descriptor,
@@ -12,7 +12,7 @@ import type {
 } from '../descriptors.ts';
 import { typeOf } from '../descriptors.ts';
 
-export function typesEmbeddedIn(holder: Descriptor | undefined): readonly SqlType[] {
+export function typesEmbeddedIn(holder: Descriptor | undefined): readonly Embedded[] {
   switch (holder?.kind) {
     case 'table':
       return typesOfTable(holder);
@@ -29,8 +29,8 @@ export function typesEmbeddedIn(holder: Descriptor | undefined): readonly SqlTyp
  * Lists the types embedded in a table. It avoids the slow `flatMap`, because it runs whenever one of the table's
  * expressions is bound.
  */
-function typesOfTable(table: TableDescriptor): readonly SqlType[] {
-  const held: SqlType[] = [];
+function typesOfTable(table: TableDescriptor): readonly Embedded[] {
+  const held: Embedded[] = [];
   for (const { type, defaultTypes } of table.columns) {
     held.push(type);
     if (defaultTypes !== undefined) held.push(...defaultTypes);
@@ -42,13 +42,13 @@ function typesOfTable(table: TableDescriptor): readonly SqlType[] {
 }
 
 /** Returns the user-defined types that an index's expressions and predicate name. */
-export function typesOfIndex({ columns, whereTypes = [] }: IndexDescriptor): readonly SqlType[] {
-  const types: SqlType[] = [];
+export function typesOfIndex({ columns, whereTypes = [] }: IndexDescriptor): readonly Embedded[] {
+  const types: Embedded[] = [];
   for (const { expression } of columns) if (expression?.types) types.push(...expression.types);
   return types.concat(whereTypes);
 }
 
-export function typesOfPartitionKey({ family }: TableDescriptor): readonly SqlType[] {
+export function typesOfPartitionKey({ family }: TableDescriptor): readonly Embedded[] {
   return (family?.key?.columns ?? []).flatMap(({ expression }) => expression?.types ?? []);
 }
 
@@ -57,7 +57,7 @@ export function typesOfPartitionKey({ family }: TableDescriptor): readonly SqlTy
  */
 export function withEmbeddedTypes(
   table: TableDescriptor,
-  types: readonly SqlType[] | undefined,
+  types: readonly Embedded[] | undefined,
 ): TableDescriptor {
   return { ...table, checks: [...table.checks, { name: '', sql: '', types }] };
 }

@@ -4,7 +4,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr, TypeName } from '../../parser/ast/ast.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { FindType } from '../catalog-names.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import type { Embedded, SqlType } from '../../types/sql-type.ts';
 import { INT2, INT4, INT8, intervalOf, typeOid, withModifier } from '../../types/sql-type.ts';
 import { arrayOf, formatType, opaqueTypeByName, typeByName } from '../../types/type-registry.ts';
 import { domainType, userTypeName, userTypesIn, namedPart } from '../../types/user-types.ts';
@@ -69,7 +69,7 @@ export function isBuiltInType({ schema, name, intervalFields }: TypeName): boole
  * Returns a type lookup over `types` and the types nested in them. A stored expression names only the types that are
  * embedded with it, so it needs no catalog access.
  */
-export function typesOf(types: readonly SqlType[]): FindType {
+export function typesOf(types: readonly Embedded[]): FindType {
   return (schema, name) => {
     const named = userTypesIn(types).filter((type) => {
       const made = userTypeName(type);

@@ -12,14 +12,14 @@ import { callsIn } from '../../ddl/named-types.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import type { RecordField, SqlType } from '../../types/sql-type.ts';
+import type { Embedded, RecordField } from '../../types/sql-type.ts';
 
 export type Column = Pick<RecordField, 'name' | 'type'>;
 
 /** Binds the expression with the embedded `types`. If it does not bind, the notes lack the calls after the error. */
 export function resolveCalls(
   expr: Expr,
-  types: readonly SqlType[],
+  types: readonly Embedded[],
   over: readonly Column[],
 ): QueryNotes {
   const notes = new QueryNotes();

@@ -4,11 +4,11 @@
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import {
-  isSignature,
+  embeddedCopyOf,
   routinesAmong,
-  signatureType,
+  routinesCalled,
 } from '../../catalog/routines/called-routines.ts';
-import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { typesOfIndex, typesOfPartitionKey } from '../../catalog/types/embedded-types.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';
@@ -16,14 +16,16 @@ import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { printExpression } from '../../parser/print/print.ts';
-import type { DomainDefinition, SqlType } from '../../types/sql-type.ts';
+import type { DomainDefinition, Embedded } from '../../types/sql-type.ts';
 import type { Column } from './resolved-calls.ts';
 import { calleesOverRow, resolveCalls } from './resolved-calls.ts';
 import { mapChildren } from '../../plan/renamed-types.ts';
 import { rebuildIndexes } from '../table/indexes/reindex.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import { isType, mapFields, partsOf } from '../../types/user-types.ts';
 
-function isAmong(types: readonly SqlType[], { id }: RoutineDescriptor): boolean {
+function isAmong(types: readonly Embedded[], { id }: RoutineDescriptor): boolean {
   return routinesAmong(types).some((each) => each.id === id);
 }
 
@@ -33,7 +35,7 @@ export function* propagateToCallers(
   after: RoutineDescriptor,
 ): Steps<void> {
   const [old, now] = [before, after].map((each) => {
-    return JSON.stringify(signatureType({ ...each, version: 0, owner: 0 }));
+    return JSON.stringify(embeddedCopyOf({ ...each, version: 0, owner: 0 }));
   });
   if (old === now) return;
   for (const { id } of yield* descriptorsEmbedding(editor, before)) {
@@ -111,8 +113,9 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
  */
 function withCurrentRoutine<T>(node: T, now: RoutineDescriptor, over: readonly Column[]): T {
   if (typeof node !== 'object' || node === null || ArrayBuffer.isView(node)) return node;
-  const isOld = (type: SqlType): boolean => isSignature(type) && type.routine.id === now.id;
-  if (isOld(node as unknown as SqlType)) return { ...node, routine: signatureType(now).routine };
+  const isOld = (each: Partial<Descriptor>): each is RoutineDescriptor =>
+    each.kind === 'routine' && each.id === now.id;
+  if (isOld(node)) return copyReplacing(node, now) as T;
   const parts: [string, unknown][] = Object.entries(node);
   const { base } = node as Partial<DomainDefinition>;
   const within = base === undefined ? over : [{ name: 'value', type: base }];
@@ -121,8 +124,8 @@ function withCurrentRoutine<T>(node: T, now: RoutineDescriptor, over: readonly C
   if (Array.isArray(node)) return changed.map(([, part]) => part) as T;
   const made: Record<string, unknown> = Object.fromEntries(changed);
   for (const [key, named] of parts) {
-    const types = key in TEXTS ? ((named ?? []) as SqlType[]) : [];
-    const [old] = routinesAmong(types.filter(isOld));
+    const types = key in TEXTS ? ((named ?? []) as Embedded[]) : [];
+    const old = routinesCalled(types).find(isOld);
     if (old === undefined || (old.schema === now.schema && old.name === now.name)) continue;
     for (const field of TEXTS[key] ?? []) {
       const sql = made[field];
@@ -138,6 +141,16 @@ function withCurrentRoutine<T>(node: T, now: RoutineDescriptor, over: readonly C
     }
   }
   return made as T;
+}
+
+/** Returns the copy of `now` that replaces `old`. It keeps the types of `old`, which have followed type changes. */
+function copyReplacing(old: RoutineDescriptor, now: RoutineDescriptor): RoutineDescriptor {
+  const types = partsOf(old).filter(isType);
+  const parameters = mapFields(
+    now.parameters,
+    (type) => types.find((each) => typeOid(each) === typeOid(type)) ?? type,
+  );
+  return { ...embeddedCopyOf(now), parameters, result: old.result };
 }
 
 function withCallsRenamed(
