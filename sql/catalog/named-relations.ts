@@ -66,6 +66,7 @@ const TEXTS_MAX = 10_000;
 
 /** Returns the strings with which a stored expression names relations. */
 export function relationTextsIn(sql: string | undefined): readonly string[] {
+  // Only a shortcut: the printer quotes every string in this way, and the syntax tree decides.
   if (sql?.includes("'") !== true) return [];
   let found = texts.get(sql);
   if (found === undefined) {

@@ -223,6 +223,7 @@ export function tryBind(
 export function* withGroupingKeys(editor: SchemaEditor, holder: Ownable): Steps<Ownable> {
   const { bound } = yield* bindInTxn(editor, (names) =>
     mapStoredSql(holder, (text) => {
+      // Only a shortcut: the printer always writes the clause in this form, and binding decides.
       if (!/\bGROUP BY\b/i.test(text.sql)) return {};
       const uses = text.uses.map((use) => {
         const table = use.columns.length === 0 ? undefined : names.byId(use.relationId);

@@ -19,16 +19,17 @@ import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
-import { bindValue, contextOf } from '../compile/row-expressions.ts';
+import { bindDomainCondition, bindValue, contextOf } from '../compile/row-expressions.ts';
 import { callsIn, typeNamesIn } from '../ddl/named-types.ts';
 import { withoutInheritance } from '../ddl/stored-sql.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { enumOidOf } from '../types/enumeration.ts';
-import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
+import type { DomainCheck, DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
-import { isType, partsOf, userTypeName } from '../types/user-types.ts';
+import { isType, partsOf, userTypeName, userTypesIn } from '../types/user-types.ts';
+import { nodesIn } from '../routines/body-nodes.ts';
 
 /** Returns the edges to the user-defined types and functions in `types`. */
 export function onTypes(from: Address, types: readonly Embedded[] = []): Dependency[] {
@@ -87,22 +88,23 @@ export function onUses(from: Address, uses: readonly ViewUse[] = []): Dependency
 }
 
 /**
- * Returns the edges of an expression to the fields of row types that it selects. The descriptor embeds these types, so
- * `bind` needs no catalog.
+ * Returns the edges of an expression to the fields of row types that it reads. The descriptor embeds these types, so
+ * `bind` needs no catalog. A text that no longer binds has no edges, so that it cannot block DDL.
  */
-export function onFields(
-  from: Address,
-  sql: string | undefined,
-  bind: (expr: Expr, sql: string) => BindContext,
-): Dependency[] {
-  if (sql?.includes(').') !== true) return [];
+function onFields(from: Address, bind: () => BindContext): Dependency[] {
   try {
-    const { fields = [] } = bind(parseExpression(sql), sql);
-    return fields.map(({ row, id }) => dependency(from, addressAt('column', row.oid, id)));
+    const { fields = [] } = bind();
+    return fields.map(({ row, id }) =>
+      dependency(from, addressAt('column', row.oid, id), row.oid === from.id ? 'auto' : 'normal'),
+    );
   } catch (error) {
     if (error instanceof SqlError) return [];
     throw error;
   }
+}
+
+function hasRowTypes(types: readonly Embedded[] = []): boolean {
+  return userTypesIn(types).some(({ fields }) => fields !== undefined);
 }
 
 export function onFieldsOverRow(
@@ -110,10 +112,14 @@ export function onFieldsOverRow(
   sql: string | undefined,
   table: TableDescriptor,
 ): Dependency[] {
+  if (sql === undefined) return [];
+  const expr = parseExpression(sql);
+  const isOwnRow = (node: Partial<Expr>): boolean =>
+    node.kind === 'star ref' || (node.kind === 'column ref' && node.parts?.at(-1) === table.name);
+  if (!hasRowTypes(typesEmbeddedIn(table)) && !nodesIn(expr).some(isOwnRow)) return [];
   return onFields(
     from,
-    sql,
-    (expr, text) => bindValue(withoutInheritance(table), expr, text, 'check constraints').ctx,
+    () => bindValue(withoutInheritance(table), expr, sql, 'check constraints').ctx,
   );
 }
 
@@ -121,11 +127,21 @@ export function onFieldsOfDefault(
   from: Address,
   { defaultSql, defaultTypes }: Pick<DomainDefinition, 'defaultSql' | 'defaultTypes'>,
 ): Dependency[] {
-  return onFields(from, defaultSql, (expr, text) => {
-    const ctx = contextOf(text, defaultTypes);
-    new ExpressionBinder(ctx, new Scope()).bind(expr);
+  if (defaultSql === undefined || !hasRowTypes(defaultTypes)) return [];
+  return onFields(from, () => {
+    const ctx = contextOf(defaultSql, defaultTypes);
+    new ExpressionBinder(ctx, new Scope()).bind(parseExpression(defaultSql));
     return ctx;
   });
+}
+
+export function onFieldsOfDomainCheck(
+  from: Address,
+  base: SqlType,
+  { sql, types = [] }: DomainCheck,
+): Dependency[] {
+  if (!hasRowTypes([base, ...types])) return [];
+  return onFields(from, () => bindDomainCondition(base, parseExpression(sql), sql, types).ctx);
 }
 
 /** Returns the edges of a default or check to the relations that it names in strings. */

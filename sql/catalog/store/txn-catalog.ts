@@ -548,6 +548,25 @@ export class TxnCatalog {
     );
   }
 
+  /** Returns the tables or the overload lists of a schema, oldest first. They are found through its name entries. */
+  *descriptorsIn<K extends 'table' | 'overloads'>(
+    schema: string,
+    kind: K,
+  ): Steps<Extract<Descriptor, { kind: K }>[]> {
+    const isOfKind = (each: Descriptor): each is Extract<Descriptor, { kind: K }> =>
+      each.kind === kind;
+    if (schema === TEMPORARY_SCHEMA) return (this.temporary?.all() ?? []).filter(isOfKind);
+    const ids = (yield* this.namesIn(schema))
+      .filter((each) => each.kind === kind)
+      .map(({ id }) => id);
+    const found: Descriptor[] = [];
+    for (const row of yield* this.rowsOf(ids.sort((a, b) => a - b))) {
+      yield* wait(this.#caller.pauseIfDue?.());
+      if (row !== undefined) found.push(this.#cache.decoded.of(row).descriptor);
+    }
+    return found.filter(isOfKind);
+  }
+
   // -- changes ------------------------------------------------------------------------------------------------
 
   /**

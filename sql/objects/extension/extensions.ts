@@ -23,6 +23,7 @@ import {
   setStatementStatsEnabled,
 } from './stat-statements-extension.ts';
 import { createTypeOfExtension } from '../type/user-types.ts';
+import { schemasIn } from '../schema/kind.ts';
 
 interface Extension {
   /** The version of PostgreSQL's extension that this one corresponds to. */
@@ -116,11 +117,15 @@ export function* createExtension(
  */
 function* invalidateOverloads(editor: SchemaEditor, extension: string): Steps<void> {
   const { catalog } = editor.ports;
-  for (const each of yield* catalog.withoutReadSet(catalog.all())) {
-    if (each.kind !== 'overloads' || extensionOfFunction(each.name) !== extension) continue;
-    const overloads = yield* catalog.descriptorInTxn(each.id);
-    if (overloads?.kind !== 'overloads') continue;
-    yield* editor.write({ ...overloads, version: overloads.version + 1 });
+  for (const { name: schema } of yield* catalog.withoutReadSet(schemasIn(catalog))) {
+    for (const { id, name } of yield* catalog.withoutReadSet(
+      catalog.descriptorsIn(schema, 'overloads'),
+    )) {
+      if (extensionOfFunction(name) !== extension) continue;
+      const overloads = yield* catalog.descriptorInTxn(id);
+      if (overloads?.kind === 'overloads')
+        yield* editor.write({ ...overloads, version: overloads.version + 1 });
+    }
   }
 }
 

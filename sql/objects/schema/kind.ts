@@ -14,7 +14,7 @@ import type { ObjectKind } from '../../ddl/object-kind.ts';
 import { forgetPrivileges } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
-function* schemasIn(catalog: TxnCatalog): Steps<readonly SchemaEntry[]> {
+export function* schemasIn(catalog: TxnCatalog): Steps<readonly SchemaEntry[]> {
   const temporary = { name: TEMPORARY_SCHEMA, oid: TEMPORARY_IDS.first };
   return [...withBuiltInSchemas(yield* catalog.schemas()), temporary];
 }

@@ -147,17 +147,15 @@ export function* copyStatistics(
   }
 }
 
-function* all({ ports }: SchemaEditor): Steps<readonly TableColumnGroup[]> {
-  const tables = (yield* ports.catalog.all()).filter((each) => each.kind === 'table');
-  return tables.flatMap((table) =>
+/** Statistics objects have no name entries, so they are found through the tables of their schema. */
+function* groupsIn({ catalog }: SchemaEditor, schema: string): Steps<readonly TableColumnGroup[]> {
+  return (yield* catalog.descriptorsIn(schema, 'table')).flatMap((table) =>
     (table.traits?.columnGroups ?? []).map((group) => ({ table, group })),
   );
 }
 
 function* namesIn(editor: SchemaEditor, schema: string): Steps<readonly string[]> {
-  return (yield* all(editor))
-    .filter(({ table }) => table.schema === schema)
-    .map(({ group }) => group.name);
+  return (yield* groupsIn(editor, schema)).map(({ group }) => group.name);
 }
 
 /**
@@ -169,10 +167,9 @@ function* find(
   name: QualifiedName,
   ifExists: boolean,
 ): Steps<TableColumnGroup | undefined> {
-  const named = (yield* all(editor)).filter(({ group }) => group.name === name.name);
-  const schemas = name.schema === undefined ? editor.ports.searchPath : [name.schema];
-  const [found] = schemas.flatMap((schema) => named.filter(({ table }) => table.schema === schema));
-  if (found !== undefined) {
+  for (const schema of name.schema === undefined ? editor.ports.searchPath : [name.schema]) {
+    const found = (yield* groupsIn(editor, schema)).find(({ group }) => group.name === name.name);
+    if (found === undefined) continue;
     yield* editor.requireOwner(found.table, { kind: 'statistics object', name: name.name });
     return found;
   }

@@ -5,7 +5,6 @@ import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { typeOf } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { typeOrArray } from '../../catalog/types/row-types.ts';
-import { bindDomainCondition } from '../../compile/row-expressions.ts';
 import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { notSupported } from '../../errors/sql-error.ts';
@@ -15,8 +14,8 @@ import { descriptorOperations, noComment, noDependencies, nothing } from '../com
 import {
   ofTypeDefinition,
   onDeclaredType,
-  onFields,
   onFieldsOfDefault,
+  onFieldsOfDomainCheck,
   onNamedRelations,
   onTypes,
 } from '../references.ts';
@@ -41,16 +40,13 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
     if (ranges?.multirange.oid === id)
       edges.push(dependency(own, addressAt('type', ranges.range.oid), 'internal'));
     if (domain === undefined) return edges;
-    const ofChecks = domain.checks.flatMap(({ oid, sql, types }) => {
+    const ofChecks = domain.checks.flatMap((each) => {
+      const { oid, sql, types } = each;
       const check = addressAt('constraint', id, oid);
       return [
         dependency(check, own, 'auto'),
         ...onTypes(check, types),
-        ...onFields(
-          check,
-          sql,
-          (expr, text) => bindDomainCondition(domain.base, expr, text, types).ctx,
-        ),
+        ...onFieldsOfDomainCheck(check, domain.base, each),
         ...onNamedRelations(check, sql, namedRelations),
       ];
     });

@@ -204,8 +204,12 @@ export function* typeToDrop(
   }
   // A row type belongs to its relation, so dropping it fails.
   const relation = yield* editor.find(name);
-  if (relation?.kind === 'table' || relation?.kind === 'view')
-    return addressAt('type', relation.descriptor.id);
+  if (relation?.kind === 'table' || relation?.kind === 'view') {
+    if (objectType === 'domain') throw notDomain(name);
+    const { descriptor } = relation;
+    yield* editor.requireDropPrivilege(descriptor, { kind: 'type', name: writtenName(name) });
+    return addressAt('type', descriptor.id);
+  }
   const error = yield* missingType(editor, name);
   if (!ifExists) throw error;
   editor.ports.notice('00000', `${error.message}, skipping`);

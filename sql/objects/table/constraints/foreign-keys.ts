@@ -25,7 +25,7 @@ import type { Identifier, QualifiedName } from '../../../parser/ast/ast.ts';
 import { keyConversion } from '../../../types/casts/key-conversion.ts';
 import { displayName } from '../../../types/type-registry.ts';
 import { checkGeneratedForeignKey } from '../columns/generated-columns.ts';
-import { changeTable } from '../partitions/inheritance-links.ts';
+import { changeTable, tableWithId } from '../partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { writtenName } from '../../../ddl/schema-names.ts';
 import { checkOnCommitReference } from '../../../ddl/temporary-objects.ts';
@@ -278,19 +278,20 @@ export function* referencesToAncestors(
  */
 export function* referencesTo(editor: SchemaEditor, table: TableDescriptor): Steps<Reference[]> {
   const found: Reference[] = [];
-  const isKey = ({ from, to }: Dependency): boolean =>
-    from.kind === 'constraint' && to.kind === 'column';
-  for (const from of [
-    table,
-    ...(yield* descriptorsReferring(editor, table.id, isKey)).filter(({ id }) => id !== table.id),
-  ]) {
-    if (from.kind !== 'table') continue;
+  for (const from of [table, ...(yield* referencingTables(editor, table.id))]) {
     for (const key of from.foreignKeys) {
       if (key.referencedTableId === table.id && key.parentOid === undefined)
         found.push({ from, key });
     }
   }
   return found.sort((a, b) => (a.key.oid ?? Infinity) - (b.key.oid ?? Infinity));
+}
+
+/** Returns the other tables that have a constraint that depends on a column of the table. */
+function* referencingTables(editor: SchemaEditor, id: number): Steps<TableDescriptor[]> {
+  const isKey = ({ from, to }: Dependency): boolean =>
+    from.kind === 'constraint' && from.id !== id && to.kind === 'column';
+  return (yield* descriptorsReferring(editor, id, isKey)).filter((each) => each.kind === 'table');
 }
 
 function* changeKeys(
@@ -350,9 +351,9 @@ export function* replaceInForeignKeys(
     if (to?.kind === 'table') checkTypes(table, key, to);
     found.push({ from: table, key });
   }
-  for (const { tableId } of builder.referencedBy) {
-    const other = yield* editor.ports.catalog.descriptorInTxn(tableId);
-    if (other?.kind !== 'table') continue;
+  for (const { id: otherId } of yield* referencingTables(editor, id)) {
+    // Read the table again, because writing an earlier one may have changed it.
+    const other = yield* tableWithId(editor, otherId);
     const keys = other.foreignKeys.map((key) => moved(key, false));
     const theirs = keys.filter((key, i) => key !== other.foreignKeys[i]);
     if (theirs.length === 0) continue;

@@ -77,9 +77,8 @@ function* tablesIn(
   ) {
     throw notOwner('database', name);
   }
-  const tables =
-    target === 'system' ? [] : (yield* catalog.all()).filter((each) => each.kind === 'table');
-  return tables.filter(({ schema }) => target === 'database' || schema === name);
+  if (target === 'schema') return yield* catalog.descriptorsIn(name, 'table');
+  return target === 'system' ? [] : (yield* catalog.all()).filter((each) => each.kind === 'table');
 }
 
 export function* rebuildIndexes(
