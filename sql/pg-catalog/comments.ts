@@ -9,7 +9,7 @@ import { asRelation } from '../catalog/descriptors.ts';
 import { isSearchObject } from '../catalog/types/search-objects.ts';
 import type { CatalogComment, SchemaEntry } from '../catalog/store/txn-catalog.ts';
 import { classOf, CLASS, SHARED_CLASSES } from '../catalog/system/oids.ts';
-import { policiesOf } from './rows/policy-rows.ts';
+import { policiesOf } from '../objects/policy/introspection.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import { columnNumbers, indexesOf } from './table-parts.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';

@@ -31,10 +31,13 @@ import {
   routineDependencyRows,
   typeDependencyRows,
 } from './rows/dependency-rows.ts';
-import { aggregateRows, userCastRows, userOperatorRows } from './rows/derived-rows.ts';
-import { inheritanceRows, partitionedTableRows } from './rows/inheritance-rows.ts';
+import { aggregateRows, userCastRows, userOperatorRows } from '../objects/routine/derived-rows.ts';
+import {
+  inheritanceRows,
+  partitionedTableRows,
+} from '../objects/table/partitions/inheritance-rows.ts';
 import { otherClassRows, otherFamilyRows } from './rows/operator-class-rows.ts';
-import { policyRows } from './rows/policy-rows.ts';
+import { policyRows } from '../objects/policy/introspection.ts';
 import {
   classRows,
   columnRows,
@@ -44,7 +47,7 @@ import {
   ruleRows,
   sequenceRows,
   statisticRows,
-} from './rows/relation-rows.ts';
+} from '../objects/table/relation-rows.ts';
 import {
   defaultPrivilegeRows,
   initialPrivilegeRows,
@@ -52,24 +55,24 @@ import {
   roleDependencyRows,
   roleRows,
   roleSettingRows,
-} from './rows/role-rows.ts';
-import { routineRows } from './rows/routine-rows.ts';
+} from '../objects/role/introspection.ts';
+import { routineRows } from '../objects/routine/introspection.ts';
 import {
   configurationRows,
   dictionaryRows,
   mappingRows,
   parserRows,
   templateRows,
-} from './rows/search-rows.ts';
+} from '../objects/text-search/introspection.ts';
 import { databaseRows, extensionRows, schemaRows } from './rows/server-rows.ts';
-import { columnGroupRows } from './rows/statistics-rows.ts';
-import { triggerConstraintRows, triggerRows } from './rows/trigger-rows.ts';
+import { columnGroupRows } from './deparse/statistics-texts.ts';
+import { triggerConstraintRows, triggerRows } from '../objects/trigger/introspection.ts';
 import {
   attributeRows,
   compositeClassRows,
   domainConstraintRows,
   typePart,
-} from './rows/user-type-rows.ts';
+} from '../objects/type/introspection.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 
 export interface TablePart {

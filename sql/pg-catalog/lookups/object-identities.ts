@@ -35,9 +35,9 @@ import {
 } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
-import { policiesOf } from '../rows/policy-rows.ts';
+import { policiesOf } from '../../objects/policy/introspection.ts';
 import { databaseRows } from '../rows/server-rows.ts';
-import { columnGroupWith } from '../rows/statistics-rows.ts';
+import { columnGroupWith } from '../deparse/statistics-texts.ts';
 import type { Relation, SchemaSnapshot } from '../schema-snapshot.ts';
 import { indexesOf } from '../table-parts.ts';
 import { functionNameOf, userFunction } from './routine-lookups.ts';

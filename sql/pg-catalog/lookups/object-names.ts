@@ -60,7 +60,7 @@ import { addressOf } from './object-addresses.ts';
 import { SearchNames } from './search-names.ts';
 import { PartitionLookups } from './partition-lookups.ts';
 import { definitionOf } from '../../catalog/tables/table-kinds.ts';
-import { columnGroupText, columnGroupWith } from '../rows/statistics-rows.ts';
+import { columnGroupText, columnGroupWith } from '../deparse/statistics-texts.ts';
 import { OperatorNames } from './operator-names.ts';
 
 /** Matches the schema part of a qualified name, quoted or not. */

@@ -24,7 +24,7 @@ import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
 import type { RelationFacts } from '../relation-facts.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
-import { TEMPLATE_OIDS } from './search-rows.ts';
+import { TEMPLATE_OIDS } from '../../objects/text-search/introspection.ts';
 
 /** The values of `deptype`. PostgreSQL has no counterpart of embedded copies. */
 const LETTERS: Readonly<Record<DependencyType, string | undefined>> = {

@@ -9,8 +9,8 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { isArrayType, typeOid } from '../../types/sql-type.ts';
 import { catalogNameOf } from '../../types/type-registry.ts';
 import { namedPart } from '../../types/user-types.ts';
-import { deparseParameterDefault } from '../deparse/deparse-expressions.ts';
-import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import { deparseParameterDefault } from '../../pg-catalog/deparse/deparse-expressions.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 
 const MODES = { in: 'i', out: 'o', inout: 'b', variadic: 'v', table: 't' } as const;
 /** OIDs of `anyelement` and `anycompatible`, the element types of `anyarray` and `anycompatiblearray`. */

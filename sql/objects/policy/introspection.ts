@@ -11,8 +11,8 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { ColumnRef, Expr, Query } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { printExpression } from '../../parser/print/print.ts';
-import type { RelationFacts } from '../relation-facts.ts';
-import { withCurrentNames } from '../deparse/deparse-view.ts';
+import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
+import { withCurrentNames } from '../../pg-catalog/deparse/deparse-view.ts';
 
 const COMMANDS = { all: '*', select: 'r', insert: 'a', update: 'w', delete: 'd' } as const;
 

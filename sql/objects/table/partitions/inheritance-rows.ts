@@ -2,27 +2,27 @@
  * Catalog data for partitioning and inheritance: the rows of `pg_inherits` and `pg_partitioned_table`, and the related
  * columns of `pg_class`, `pg_attribute` and `pg_constraint`.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../../src/base/assert.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
   ForeignKeyDescriptor,
   IndexDescriptor,
   TableDescriptor,
-} from '../../catalog/descriptors.ts';
+} from '../../../catalog/descriptors.ts';
 import {
   childIdsOf,
   isPartition,
   isPartitioned,
-} from '../../catalog/partitions/inheritance-tree.ts';
-import { typesOfKey } from '../../catalog/partitions/partition-map.ts';
-import { deparsePartitionBound } from '../../catalog/partitions/partition-deparse.ts';
-import type { SystemRow } from '../../catalog/system/system-row.ts';
-import { collationOf, operatorClassOf } from '../../catalog/system/type-facts.ts';
-import { DEFAULT_FORMAT } from '../../types/format-context.ts';
-import type { RelationFacts } from '../relation-facts.ts';
-import type { Relation } from '../schema-snapshot.ts';
-import { columnNumbers, indexesOf } from '../table-parts.ts';
+} from '../../../catalog/partitions/inheritance-tree.ts';
+import { typesOfKey } from '../../../catalog/partitions/partition-map.ts';
+import { deparsePartitionBound } from '../../../catalog/partitions/partition-deparse.ts';
+import type { SystemRow } from '../../../catalog/system/system-row.ts';
+import { collationOf, operatorClassOf } from '../../../catalog/system/type-facts.ts';
+import { DEFAULT_FORMAT } from '../../../types/format-context.ts';
+import type { RelationFacts } from '../../../pg-catalog/relation-facts.ts';
+import type { Relation } from '../../../pg-catalog/schema-snapshot.ts';
+import { columnNumbers, indexesOf } from '../../../pg-catalog/table-parts.ts';
 
 export function* inheritanceRows({ relation: table }: RelationFacts): Iterable<SystemRow> {
   if (table.kind !== 'table' || table.family === undefined) return;

@@ -7,8 +7,8 @@ import { columnsByName } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
-import type { RelationFacts } from '../relation-facts.ts';
-import type { RelationTrigger } from '../schema-snapshot.ts';
+import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
+import type { RelationTrigger } from '../../pg-catalog/schema-snapshot.ts';
 
 /** Bits of `pg_trigger.tgtype`. */
 const FOR_EACH_ROW = 1;

@@ -1,5 +1,5 @@
 /** System catalog rows for roles: their attributes, memberships, settings, dependent objects and default privileges. */
-import { roleUses } from '../../objects/role/role-uses.ts';
+import { roleUses } from './role-uses.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import {
   INITIAL_ROLES,
@@ -8,7 +8,7 @@ import {
 } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { aclTexts } from '../../catalog/system/owned-columns.ts';
-import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { databasesOf, describedDatabase } from '../../catalog/roles/databases.ts';
 

@@ -19,17 +19,17 @@ import { BOOL, INT8, typeOid } from '../../types/sql-type.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { INITIAL_ROLES } from '../../catalog/roles/roles-descriptor.ts';
 import { aclTexts, ownedColumns } from '../../catalog/system/owned-columns.ts';
-import { columnsOfSql, deparseDefault } from '../deparse/deparse-expressions.ts';
-import { allColumnsOf, columnNumbers, indexesOf, isPrimary } from '../table-parts.ts';
-import type { ReferencedKey } from '../referenced-keys.ts';
-import type { RelationFacts } from '../relation-facts.ts';
-import type { Relation } from '../schema-snapshot.ts';
-import { withIndexes } from '../schema-snapshot.ts';
+import { columnsOfSql, deparseDefault } from '../../pg-catalog/deparse/deparse-expressions.ts';
+import { allColumnsOf, columnNumbers, indexesOf, isPrimary } from '../../pg-catalog/table-parts.ts';
+import type { ReferencedKey } from '../../pg-catalog/referenced-keys.ts';
+import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
+import type { Relation } from '../../pg-catalog/schema-snapshot.ts';
+import { withIndexes } from '../../pg-catalog/schema-snapshot.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { isSystemRelation, isSystemView } from '../../catalog/system/system-table.ts';
 import { collationOf, typeLayout } from '../../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../../catalog/tables/operator-classes.ts';
-import { classOidOf } from './operator-class-rows.ts';
+import { classOidOf } from '../../pg-catalog/rows/operator-class-rows.ts';
 import { definitionOf, materializedOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
 import { namedPart } from '../../types/user-types.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
@@ -38,8 +38,8 @@ import {
   inheritedCheck,
   inheritedColumn,
   inheritedKey,
-} from './inheritance-rows.ts';
-import { viewNodeTree } from '../deparse/view-node-tree.ts';
+} from './partitions/inheritance-rows.ts';
+import { viewNodeTree } from '../../pg-catalog/deparse/view-node-tree.ts';
 
 const HEAP = 2;
 /** Bits of `pg_index.indoption`. */

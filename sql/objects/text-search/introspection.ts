@@ -10,7 +10,7 @@ import {
   SHIPPED_CONFIGURATIONS,
   SHIPPED_DICTIONARIES,
 } from '../../types/search/shipped.ts';
-import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
 import { asConfiguration, dictionaryOfDescriptor } from '../../catalog/types/search-objects.ts';

@@ -10,10 +10,10 @@ import { must } from '../../../src/base/assert.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 import { typeOid } from '../../types/sql-type.ts';
-import { attribute } from './relation-rows.ts';
-import type { SchemaSnapshot } from '../schema-snapshot.ts';
-import { deparseDefaultSql } from '../deparse/deparse-expressions.ts';
-import type { TablePart } from '../table-contents.ts';
+import { attribute } from '../table/relation-rows.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import { deparseDefaultSql } from '../../pg-catalog/deparse/deparse-expressions.ts';
+import type { TablePart } from '../../pg-catalog/table-contents.ts';
 
 const OWNED = { owner: 'typowner', acl: 'typacl' } as const;
 

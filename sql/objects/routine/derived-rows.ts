@@ -2,7 +2,7 @@
 import { OWNER } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { typeOid } from '../../types/sql-type.ts';
-import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 
 export function* aggregateRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const { id, aggregate } of schema.routines) {
