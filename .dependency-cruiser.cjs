@@ -26,8 +26,8 @@ const SQL_LAYERS = [
   'exec',
   'plan',
   'ddl',
-  'objects',
   'pg-catalog',
+  'objects',
   'statistics',
   'session',
 ];

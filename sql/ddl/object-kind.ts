@@ -43,10 +43,21 @@ export interface Place {
 /** Maps the id of a descriptor, or the OID of its array type, to that in a copy of the database. */
 export type IdMap = (id: number) => number;
 
+/** A dependency of an object on a role, as in PostgreSQL's `pg_shdepend`. */
+export interface RoleReference {
+  readonly from: Address;
+  readonly role: number;
+  readonly type: 'owner' | 'privileges' | 'policy';
+}
+
 /** A kind whose objects have their own descriptors, and so a name, a schema and an owner. */
 export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   /** Returns the edges of the object and its parts. One end of each edge must be in this descriptor. */
   references(descriptor: D): readonly Dependency[];
+  /** Returns the roles that the object and its parts name. They cannot be dropped. */
+  roleReferences(descriptor: D): readonly RoleReference[];
+  /** For DROP OWNED, removes the references to a role other than ownership and privileges. */
+  removeRole(editor: SchemaEditor, descriptor: D, role: number): Steps<void>;
   /** Returns the descriptor for a copy of the database, with all descriptor ids replaced. */
   remap(descriptor: D, ids: IdMap): D;
   /** Throws if the object cannot get this name and schema, for example because they are taken. */

@@ -13,6 +13,7 @@ import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { recordMissingUses } from '../ddl/stored-sql.ts';
 import { internalError, SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { ownerAndPrivileges } from './role-references.ts';
 
 export function nothing(): Steps<void> {
   return wait(undefined);
@@ -44,6 +45,8 @@ export function descriptorOperations<K extends Ownable['kind']>(
     drop: (editor, object) => editor.remove(object),
     setComment: (editor, object, comment) => changeObject(editor, object, { comment }),
     replace: (editor, _before, after) => editor.write(after),
+    roleReferences: ownerAndPrivileges,
+    removeRole: nothing,
     upgrade: recordMissingUses,
   };
 }

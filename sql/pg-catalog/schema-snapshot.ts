@@ -42,6 +42,7 @@ import { LayeredMap } from './layered-map.ts';
 import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
 import { haveSameKeys } from './referenced-keys.ts';
 import { indexesOf } from './table-parts.ts';
+import type { IntrospectedKinds } from './introspection.ts';
 
 /** An object that has a row in `pg_class`, which includes indexes. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -105,25 +106,26 @@ interface Indexes {
   readonly mentioning: DescriptorIndex<number, number>;
 }
 
-const NO_INDEXES: Indexes = {
-  relations: new DescriptorIndex((of) => relationsIn(of).map((each) => [each.id, each])),
-  relationsByName: new DescriptorIndex((of) => relationsIn(of).map(byName)),
-  typesByName: new DescriptorIndex((of) => (of.kind === 'type' ? [byName(of)] : [])),
-  routinesByName: new DescriptorIndex((of) =>
-    of.kind === 'routine' && classOf(of) === CLASS.function ? [byName(of)] : [],
-  ),
-  triggers: new DescriptorIndex(triggersOf),
-  constraints: new DescriptorIndex((of) => (of.kind === 'table' ? constraintsOf(of) : [])),
-  comments: new DescriptorIndex((of) => commentsIn(of).map((each) => [each.object, each])),
-  referencing: new DescriptorIndex((of) => referencedIds(of).map((id) => [id, of.id])),
-  mentioning: new DescriptorIndex((of) => mentionedIds(of).map((id) => [id, of.id])),
-};
-
-let initial: SchemaSnapshot | undefined;
+function emptyIndexes(kinds: IntrospectedKinds): Indexes {
+  return {
+    relations: new DescriptorIndex((of) => relationsIn(of).map((each) => [each.id, each])),
+    relationsByName: new DescriptorIndex((of) => relationsIn(of).map(byName)),
+    typesByName: new DescriptorIndex((of) => (of.kind === 'type' ? [byName(of)] : [])),
+    routinesByName: new DescriptorIndex((of) =>
+      of.kind === 'routine' && classOf(of) === CLASS.function ? [byName(of)] : [],
+    ),
+    triggers: new DescriptorIndex(triggersOf),
+    constraints: new DescriptorIndex((of) => (of.kind === 'table' ? constraintsOf(of) : [])),
+    comments: new DescriptorIndex((of) => commentsIn(kinds, of).map((each) => [each.object, each])),
+    referencing: new DescriptorIndex((of) => referencedIds(of).map((id) => [id, of.id])),
+    mentioning: new DescriptorIndex((of) => mentionedIds(of).map((id) => [id, of.id])),
+  };
+}
 
 export class SchemaSnapshot {
   /** Identifies this snapshot in caches, without keeping it in memory. */
   readonly identity = {};
+  readonly kinds: IntrospectedKinds;
   readonly nonRelations: NonRelations;
   readonly roles: RolesDescriptor;
   /** Includes the system relations. */
@@ -131,7 +133,13 @@ export class SchemaSnapshot {
   readonly #indexes: Indexes;
   #sorted: readonly Descriptor[] | undefined;
 
-  private constructor(byId: LayeredMap<number, Descriptor>, indexes: Indexes, rest: NonRelations) {
+  private constructor(
+    kinds: IntrospectedKinds,
+    byId: LayeredMap<number, Descriptor>,
+    indexes: Indexes,
+    rest: NonRelations,
+  ) {
+    this.kinds = kinds;
     this.#byId = byId;
     this.#indexes = indexes;
     this.nonRelations = rest;
@@ -139,13 +147,13 @@ export class SchemaSnapshot {
   }
 
   /** Returns the snapshot of a database that has only the built-in objects. */
-  static initial(): SchemaSnapshot {
-    initial ??= new SchemaSnapshot(
+  static initial(kinds: IntrospectedKinds): SchemaSnapshot {
+    return new SchemaSnapshot(
+      kinds,
       new LayeredMap(),
-      NO_INDEXES,
+      emptyIndexes(kinds),
       nonRelationsOf({ schemas: [], extensions: [], comments: [] }),
     ).with(new Map(systemRelations().map((each) => [each.id, each])));
-    return initial;
   }
 
   /** Returns a snapshot with these descriptors replaced, by id. An undefined descriptor drops the object. */
@@ -164,7 +172,7 @@ export class SchemaSnapshot {
     const rest = changedNonRelations(this.nonRelations, changes, lists);
     const roles = descriptors.get(ROLES_ID);
     const withRoles = roles?.kind === 'roles' ? { ...rest, roles } : rest;
-    return new SchemaSnapshot(this.#byId.with(objects), indexes, withRoles);
+    return new SchemaSnapshot(this.kinds, this.#byId.with(objects), indexes, withRoles);
   }
 
   /** Returns the ids of the objects whose system catalog rows may differ between the two snapshots. */

@@ -17,7 +17,7 @@ import type { ChangedRow } from './sorted-rows.ts';
 import { ChangeRuns, SortedRows } from './sorted-rows.ts';
 import type { RowMaker, SystemRow } from '../catalog/system/system-row.ts';
 import { rowMaker } from '../catalog/system/system-row.ts';
-import type { TablePart } from './table-contents.ts';
+import type { TablePart } from './row-sources.ts';
 import { changedParts } from './table-contents.ts';
 
 /** Number of changes to sort in one step, without yielding. */

@@ -1,4 +1,6 @@
 /** PostgreSQL's fixed OIDs that rows of pg_catalog refer to. */
+import type { Descriptor } from '../descriptors.ts';
+import type { RoutineDescriptor } from '../routines/routines.ts';
 
 /** The OIDs of the catalog tables, by which pg_depend and pg_description identify an object's class. */
 export const CLASS = {
@@ -29,7 +31,14 @@ export const CLASS = {
   role: 1260,
 } as const;
 
-const CLASSES: Readonly<Record<string, number>> = {
+type ClassWord = Descriptor['kind'] | RoutineDescriptor['word'];
+
+const CLASSES: Readonly<Record<ClassWord, number>> = {
+  table: CLASS.relation,
+  view: CLASS.relation,
+  sequence: CLASS.relation,
+  overloads: CLASS.function,
+  roles: CLASS.role,
   type: CLASS.type,
   collation: CLASS.collation,
   'text search configuration': CLASS.configuration,
@@ -43,8 +52,8 @@ const CLASSES: Readonly<Record<string, number>> = {
 };
 
 /** Returns the OID of the catalog table that lists an object with a descriptor. */
-export function classOf(object: { readonly kind: string; readonly word?: string }): number {
-  return CLASSES[object.word ?? object.kind] ?? CLASS.relation;
+export function classOf(object: { readonly kind: ClassWord; readonly word?: ClassWord }): number {
+  return CLASSES[object.word ?? object.kind];
 }
 
 /** The catalog tables of objects that all databases share. */

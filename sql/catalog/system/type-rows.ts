@@ -1,5 +1,5 @@
 /** The built-in rows of pg_type and related catalogs: Quorate's types, under PostgreSQL's OIDs. */
-import type { CollationDescriptor, TypeDescriptor } from '../descriptors.ts';
+import type { TypeDescriptor } from '../descriptors.ts';
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
 import {
   allTypes,
@@ -157,24 +157,6 @@ export function* collationRows(): Iterable<SystemRow> {
     if (oid === DEFAULT_COLLATION) yield { ...row, collprovider: 'd' };
     else if (locale !== undefined) yield { ...row, collprovider: 'i', colliculocale: locale };
     else yield { ...row, ...byCodePoint };
-  }
-}
-
-export function* userCollationRows(schema: {
-  readonly collations: readonly CollationDescriptor[];
-  schemaOid(name: string): number;
-}): Iterable<SystemRow> {
-  for (const { id, schema: of, name, locale, owner = OWNER } of schema.collations) {
-    const common = {
-      oid: id,
-      collname: name,
-      collnamespace: schema.schemaOid(of),
-      collowner: owner,
-      collisdeterministic: true,
-      collencoding: -1,
-    };
-    if (locale !== undefined) yield { ...common, collprovider: 'i', colliculocale: locale };
-    else yield { ...common, collprovider: 'c', collcollate: 'C', collctype: 'C' };
   }
 }
 

@@ -1,27 +1,39 @@
-/** Rows of `pg_policy`. Policy conditions are deparsed with the current names of the objects that they refer to. */
+/** Policies in the system catalogs. Their conditions are deparsed with the current names of what they refer to. */
 import { must } from '../../../src/base/assert.ts';
 import type {
   PolicyCondition,
-  PolicyDescriptor,
   Descriptor,
   TableDescriptor,
   ViewUse,
 } from '../../catalog/descriptors.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { ColumnRef, Expr, Query } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { printExpression } from '../../parser/print/print.ts';
-import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
 import { withCurrentNames } from '../../pg-catalog/deparse/deparse-view.ts';
+import type { PartIntrospection } from '../../pg-catalog/introspection.ts';
+import { partNaming } from '../../pg-catalog/object-naming.ts';
+import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
+import { ofRelations } from '../../pg-catalog/row-sources.ts';
+import { policiesIn } from './kind.ts';
+
+export const POLICY_INTROSPECTION: PartIntrospection = {
+  rows: { pg_policy: [ofRelations(policyRows)] },
+  ...partNaming('policy', CLASS.policy, policiesIn),
+  comments(holder, add) {
+    for (const { oid, comment } of policiesIn(holder)) add(CLASS.policy, oid, comment);
+  },
+};
 
 const COMMANDS = { all: '*', select: 'r', insert: 'a', update: 'w', delete: 'd' } as const;
 
-export function* policyRows({ relation: table, others }: RelationFacts): Iterable<SystemRow> {
+function* policyRows({ relation: table, others }: RelationFacts): Iterable<SystemRow> {
   if (table.kind !== 'table') return;
   const find = (id: number): Descriptor | undefined => (id === table.id ? table : others.get(id));
   const shown = (condition: PolicyCondition | undefined): string | undefined =>
     condition && deparseCondition(table, condition, find);
-  for (const policy of policiesOf(table)) {
+  for (const policy of policiesIn(table)) {
     yield {
       oid: must(policy.oid),
       polname: policy.name,
@@ -33,10 +45,6 @@ export function* policyRows({ relation: table, others }: RelationFacts): Iterabl
       polwithcheck: shown(policy.check),
     };
   }
-}
-
-export function policiesOf({ rowSecurity }: TableDescriptor): readonly PolicyDescriptor[] {
-  return rowSecurity?.policies ?? [];
 }
 
 function deparseCondition(

@@ -1,10 +1,15 @@
 /** Row security policies as catalog objects. */
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency, isSameAddress } from '../../catalog/dependencies.ts';
-import type { PolicyDescriptor, RowSecurity, TableDescriptor } from '../../catalog/descriptors.ts';
+import type {
+  Descriptor,
+  PolicyDescriptor,
+  RowSecurity,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
 import { conditionsIn } from '../../catalog/tables/row-security.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import type { IdMap, ObjectKind } from '../../ddl/object-kind.ts';
+import type { IdMap, ObjectKind, RoleReference } from '../../ddl/object-kind.ts';
 import { changePoliciesOf } from './policies.ts';
 import type { Part } from '../common-operations.ts';
 import { describeDescriptor, partOperations, withoutPart, withPart } from '../common-operations.ts';
@@ -12,9 +17,7 @@ import { onUses } from '../references.ts';
 import { remapStoredSql } from '../remap.ts';
 
 export const POLICY_KIND: ObjectKind<Part<PolicyDescriptor>> = {
-  ...partOperations(CLASS.policy, (holder) =>
-    holder.kind === 'table' ? holder.rowSecurity?.policies : [],
-  ),
+  ...partOperations(CLASS.policy, policiesIn),
   describe: (editor, { holder, part }) =>
     `policy ${part.name} on ${describeDescriptor(editor, holder)}`,
   drop: (editor, { holder, part }) =>
@@ -23,8 +26,19 @@ export const POLICY_KIND: ObjectKind<Part<PolicyDescriptor>> = {
     changePoliciesOf(editor, holder, (all) => withPart(all, part.oid, { comment })),
 };
 
+export function policiesIn(holder: Descriptor): readonly PolicyDescriptor[] {
+  return holder.kind === 'table' ? (holder.rowSecurity?.policies ?? []) : [];
+}
+
+export function policyRoleReferences(table: TableDescriptor): RoleReference[] {
+  return policiesIn(table).flatMap(({ oid, roles }) => {
+    const from = addressAt('policy', table.id, oid);
+    return roles.map((role) => ({ from, role, type: 'policy' }));
+  });
+}
+
 export function policyReferences(table: TableDescriptor): Dependency[] {
-  return (table.rowSecurity?.policies ?? []).flatMap((policy) => {
+  return policiesIn(table).flatMap((policy) => {
     const own = addressAt('policy', table.id, policy.oid);
     const named = onUses(
       own,

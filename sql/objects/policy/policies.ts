@@ -208,27 +208,25 @@ export function changePoliciesOf(
   });
 }
 
-/**
- * Removes a role from the policies of the tables that the user owns, for DROP OWNED. A policy with no roles left is
- * dropped.
- */
-export function* withoutRoleInPolicies(editor: SchemaEditor, role: number): Steps<void> {
-  for (const table of yield* editor.ports.catalog.all()) {
-    if (table.kind !== 'table') continue;
-    const policies = policiesOf(table);
-    if (!policies.some(({ roles }) => roles.includes(role))) continue;
-    if (!(yield* editor.userPrivileges()).owns(table)) {
-      const roleName = roleWithOid(yield* editor.ports.catalog.roles(), role)?.name ?? '';
-      for (const { name } of policies.filter(({ roles }) => roles.includes(role))) {
-        const message = `role "${roleName}" could not be removed from policy "${name}" for table "${table.name}"`;
-        editor.ports.warn(SQLSTATE.PRIVILEGE_NOT_REVOKED, message);
-      }
-      continue;
+/** Removes a role from a table's policies if the user owns the table. A policy with no roles left is dropped. */
+export function* removeRoleFromPolicies(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  role: number,
+): Steps<void> {
+  const policies = policiesOf(table);
+  if (!policies.some(({ roles }) => roles.includes(role))) return;
+  if (!(yield* editor.userPrivileges()).owns(table)) {
+    const roleName = roleWithOid(yield* editor.ports.catalog.roles(), role)?.name ?? '';
+    for (const { name } of policies.filter(({ roles }) => roles.includes(role))) {
+      const message = `role "${roleName}" could not be removed from policy "${name}" for table "${table.name}"`;
+      editor.ports.warn(SQLSTATE.PRIVILEGE_NOT_REVOKED, message);
     }
-    const left = policies.flatMap((policy) => {
-      const roles = policy.roles.filter((each) => each !== role);
-      return roles.length === 0 ? [] : [{ ...policy, roles }];
-    });
-    yield* changePoliciesOf(editor, table, () => left);
+    return;
   }
+  const left = policies.flatMap((policy) => {
+    const roles = policy.roles.filter((each) => each !== role);
+    return roles.length === 0 ? [] : [{ ...policy, roles }];
+  });
+  yield* changePoliciesOf(editor, table, () => left);
 }

@@ -1,5 +1,5 @@
-/** System catalog rows for roles: their attributes, memberships, settings, dependent objects and default privileges. */
-import { roleUses } from './role-uses.ts';
+/** Roles in the system catalogs: their attributes, memberships, settings, dependent objects and default privileges. */
+import { databasesOf, describedDatabase } from '../../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import {
   INITIAL_ROLES,
@@ -8,11 +8,26 @@ import {
 } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { aclTexts } from '../../catalog/system/owned-columns.ts';
-import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
-import { databasesOf, describedDatabase } from '../../catalog/roles/databases.ts';
+import type { Introspection } from '../../pg-catalog/introspection.ts';
+import { globalNaming } from '../../pg-catalog/object-naming.ts';
+import { ofNonRelations, ofRoles, ofSchema } from '../../pg-catalog/row-sources.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import { roleUses } from './role-uses.ts';
 
-export function roleRows({ roles }: RolesDescriptor): Iterable<SystemRow> {
+export const ROLE_INTROSPECTION: Introspection = {
+  rows: {
+    pg_authid: [ofRoles(roleRows)],
+    pg_auth_members: [ofRoles(memberRows)],
+    pg_db_role_setting: [ofRoles(roleSettingRows)],
+    pg_default_acl: [ofNonRelations(defaultPrivilegeRows)],
+    pg_init_privs: [ofNonRelations(initialPrivilegeRows)],
+    pg_shdepend: [ofSchema(roleDependencyRows)],
+  },
+  ...globalNaming('role', CLASS.role, ({ roles }) => roles.roles),
+};
+
+function roleRows({ roles }: RolesDescriptor): Iterable<SystemRow> {
   return roles.map((role) => ({
     oid: role.oid,
     rolname: role.name,
@@ -29,7 +44,7 @@ export function roleRows({ roles }: RolesDescriptor): Iterable<SystemRow> {
   }));
 }
 
-export function memberRows({ members }: RolesDescriptor): Iterable<SystemRow> {
+function memberRows({ members }: RolesDescriptor): Iterable<SystemRow> {
   return members.map(({ role, member, grantor, isAdmin }) => ({
     roleid: role,
     member,
@@ -38,7 +53,7 @@ export function memberRows({ members }: RolesDescriptor): Iterable<SystemRow> {
   }));
 }
 
-export function* roleSettingRows(roles: RolesDescriptor): Iterable<SystemRow> {
+function* roleSettingRows(roles: RolesDescriptor): Iterable<SystemRow> {
   for (const { oid, parts } of databasesOf(roles)) {
     for (const { role, isOfDatabase, values } of (parts ?? roles).settings ?? []) {
       yield { setdatabase: isOfDatabase ? oid : 0, setrole: role, setconfig: values };
@@ -46,7 +61,7 @@ export function* roleSettingRows(roles: RolesDescriptor): Iterable<SystemRow> {
   }
 }
 
-export function defaultPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function defaultPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   return schema.roles.defaults.map(({ oid, role, schema: of, kind, acl }) => ({
     oid,
     defaclrole: role,
@@ -60,7 +75,7 @@ export function defaultPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow
  * Returns the `pg_init_privs` rows: the initial privileges of built-in schemas and functions. Dumps use them to emit
  * only later changes.
  */
-export function initialPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function initialPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   return [...INITIAL_ROLES.objects, ...LIMITED_FUNCTIONS].map(({ kind, of, acl }) => ({
     ...(kind === 'f'
       ? { objoid: of, classoid: CLASS.function }
@@ -72,25 +87,18 @@ export function initialPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow
 
 const USES = { owner: 'o', privileges: 'a', policy: 'r' } as const;
 
-export function* roleDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  const { roles, descriptors, schemas, extensions } = schema;
-  const shown = ({ name }: { readonly name: string }): string => name;
-  for (const use of roleUses({
-    roles,
-    descriptors,
-    schemas,
-    extensions,
-    formatObjectName: shown,
-  })) {
-    const isShared = use.catalog === CLASS.database;
+function* roleDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { at, role, type } of roleUses(schema)) {
+    const [classid, objid, objsubid = 0] = at;
+    const dbid = classid === CLASS.database ? 0 : describedDatabase(schema.roles);
     yield {
-      dbid: isShared ? 0 : describedDatabase(roles),
-      classid: use.catalog,
-      objid: use.object,
-      objsubid: use.column,
+      dbid,
+      classid,
+      objid,
+      objsubid,
       refclassid: ROLES_ID,
-      refobjid: use.role,
-      deptype: USES[use.kind],
+      refobjid: role,
+      deptype: USES[type],
     };
   }
 }

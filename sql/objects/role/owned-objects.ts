@@ -17,10 +17,10 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { schemaAddress } from '../schema/kind.ts';
 import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
-import { withoutRoleInPolicies } from '../policy/policies.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { withObject, withObjectOwner } from './owners.ts';
 import { requireRole } from '../../ddl/role-names.ts';
+import { kindOfDescriptor } from '../../ddl/object-kind.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -116,19 +116,22 @@ function mayRevoke(
  * policies.
  */
 function* revokeAll(editor: SchemaEditor, role: number): Steps<void> {
-  yield* withoutRoleInPolicies(editor, role);
+  const { kinds } = editor.ports;
+  for (const object of yield* descriptorsOf(editor))
+    yield* kindOfDescriptor(kinds, object).removeRole(editor, object, role);
   const left = (acl: Acl | undefined): Acl | undefined => acl && withoutRole(acl, role);
   const privileges = yield* editor.userPrivileges();
   for (const object of yield* descriptorsOf(editor)) {
-    const columns = 'columns' in object ? object.columns : [];
-    const isNamed = mentions(object.acl, role) || columns.some(({ acl }) => mentions(acl, role));
+    const isNamed = kindOfDescriptor(kinds, object)
+      .roleReferences(object)
+      .some((each) => each.role === role && each.type === 'privileges');
     if (!isNamed || !mayRevoke(editor, privileges, object, object.name)) continue;
 
     const without = <T extends { readonly acl?: Acl | undefined }>(column: T): T => {
       const rest = left(column.acl);
       return { ...column, acl: rest?.length === 0 ? undefined : rest };
     };
-    const ofColumns = 'columns' in object && { columns: columns.map(without) };
+    const ofColumns = 'columns' in object && { columns: object.columns.map(without) };
     yield* changeObject(editor, object, { acl: left(object.acl), ...ofColumns });
   }
   let roles = yield* editor.rolesInTxn();

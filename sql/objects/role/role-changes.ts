@@ -21,7 +21,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { passwordToStore } from './passwords.ts';
 import { requireRole, newRoleName, noRole } from '../../ddl/role-names.ts';
 import { changedSettings } from './role-settings.ts';
-import { usesElsewhere, usesOfRole } from './role-uses.ts';
+import { describeUse, usesElsewhere, usesOfRole } from './role-uses.ts';
 
 const DEFAULT_ATTRIBUTES = {
   isSuperuser: false,
@@ -34,8 +34,6 @@ const DEFAULT_ATTRIBUTES = {
   connectionLimit: -1,
 };
 const USES_SHOWN_MAX = 100;
-const USES = { owner: 'owner of', privileges: 'privileges for', policy: 'target of' } as const;
-
 function denied(message: string): SqlError {
   return new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
 }
@@ -330,7 +328,8 @@ export function* rejectIfRoleInUse(
   const uses = yield* usesOfRole(editor, roles, role.oid);
   const elsewhere = yield* usesElsewhere(editor, roles, role.oid);
   if (uses.length === 0 && elsewhere.length === 0) return;
-  const lines = uses.slice(0, USES_SHOWN_MAX).map(({ kind, what }) => `${USES[kind]} ${what}`);
+  const lines: string[] = [];
+  for (const use of uses.slice(0, USES_SHOWN_MAX)) lines.push(yield* describeUse(editor, use));
   const others = uses.length - lines.length;
   if (others > 0) {
     lines.push(`and ${others} other ${others === 1 ? 'object' : 'objects'}`);

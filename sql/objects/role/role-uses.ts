@@ -2,47 +2,42 @@
  * Finds the objects that depend on a role: those it owns, those it has privileges on, and policies that apply to it.
  * These dependencies block DROP ROLE and fill `pg_shdepend`.
  */
+import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import { columnsByName, isOwnable } from '../../catalog/descriptors.ts';
-import type { Acl } from '../../catalog/roles/acl.ts';
+import type { Address, CatalogAddress } from '../../catalog/dependencies.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
 import { PUBLIC } from '../../catalog/roles/acl.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
-import type { Owned } from '../../catalog/roles/role-privileges.ts';
-import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
-import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { ExtensionEntry, SchemaEntry } from '../../catalog/store/txn-catalog.ts';
 import { allFunctions, signatureOf } from '../../catalog/system/function-rows.ts';
-import { CLASS, classOf } from '../../catalog/system/oids.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
 import { derivedSchemaOid } from '../../catalog/tables/part-oids.ts';
-import { kindOf } from '../../catalog/tables/table-kinds.ts';
+import type { ObjectKinds, RoleReference } from '../../ddl/object-kind.ts';
+import { describeObject, kindAt, kindOfDescriptor } from '../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { displayName, typeOfOid } from '../../types/type-registry.ts';
-import { describeRoutine } from '../routine/stored-routines.ts';
+import { rolesOfOwned } from '../role-references.ts';
 
-export interface RoleUse {
-  readonly catalog: number;
-  readonly object: number;
-  readonly column: number;
+interface RoleUse {
+  readonly at: CatalogAddress;
+  /** The object's address, or its description if it has no descriptor. */
+  readonly what: Address | string;
   readonly role: number;
-  readonly kind: 'owner' | 'privileges' | 'policy';
-  /** Description of the object, such as `table t` or `column a of table t`. */
-  readonly what: string;
+  readonly type: RoleReference['type'];
 }
 
-export interface UseSources {
+interface UseSources {
+  readonly kinds: ObjectKinds;
   readonly roles: RolesDescriptor;
   readonly descriptors: readonly Descriptor[];
   readonly schemas: readonly SchemaEntry[];
   readonly extensions: readonly ExtensionEntry[];
-  /** Formats the name of a relation or type for messages. */
-  readonly formatObjectName: (object: { readonly schema: string; readonly name: string }) => string;
-  readonly formatRoutine?: (routine: RoutineDescriptor) => string;
 }
 
-type Place = Omit<RoleUse, 'role' | 'kind'>;
+type Place = Pick<RoleUse, 'at' | 'what'>;
 
 export function* usesOfRole(
   editor: SchemaEditor,
@@ -53,19 +48,17 @@ export function* usesOfRole(
   const descriptors = yield* catalog.all();
   const schemas = yield* catalog.schemas();
   const extensions = yield* catalog.extensions();
-  const shown = (object: { schema: string; name: string }): string => editor.displayName(object);
-  const formatRoutine = (routine: RoutineDescriptor): string => describeRoutine(editor, routine);
-  const all = [
-    ...roleUses({
-      roles,
-      descriptors,
-      schemas,
-      extensions,
-      formatObjectName: shown,
-      formatRoutine,
-    }),
-  ];
-  return all.filter((use) => use.role === role).sort((a, b) => a.object - b.object);
+  const all = [...roleUses({ kinds: editor.ports.kinds, roles, descriptors, schemas, extensions })];
+  return all.filter((use) => use.role === role).sort((a, b) => a.at[1] - b.at[1]);
+}
+
+const USES = { owner: 'owner of', privileges: 'privileges for', policy: 'target of' } as const;
+
+/** Returns a line such as `owner of table t`, for a use in the current database. */
+export function* describeUse(editor: SchemaEditor, { what, type }: RoleUse): Steps<string> {
+  const object =
+    typeof what === 'string' ? what : describeObject(editor, must(yield* editor.object(what)));
+  return `${USES[type]} ${object}`;
 }
 
 /** Returns a line such as `2 objects in database shop` for each other database in which objects depend on the role. */
@@ -79,7 +72,7 @@ export function* usesElsewhere(
   for (const { oid, name } of databasesOf(roles)) {
     if (oid === catalog.database) continue;
     const uses = yield* usesOfRole(editor, rolesIn(roles, oid), role, catalog.ofDatabase(oid));
-    const count = uses.filter((use) => use.catalog !== CLASS.database).length;
+    const count = uses.filter((use) => use.at[0] !== CLASS.database).length;
     if (count > 0) lines.push(`${count} ${count === 1 ? 'object' : 'objects'} in database ${name}`);
   }
   return lines;
@@ -88,73 +81,42 @@ export function* usesElsewhere(
 /** Yields all dependencies on roles, except on predefined roles, which can never be dropped. */
 export function* roleUses(sources: UseSources): Iterable<RoleUse> {
   for (const use of allUses(sources)) {
-    if (!PREDEFINED.some(({ oid }) => oid === use.role)) yield use;
+    if (use.role !== PUBLIC && !PREDEFINED.some(({ oid }) => oid === use.role)) yield use;
   }
 }
 
 function* allUses(sources: UseSources): Iterable<RoleUse> {
-  const { roles, descriptors, formatObjectName: shown } = sources;
-  for (const descriptor of descriptors) {
-    const catalog = classOf(descriptor);
-    if (!isOwnable(descriptor) || catalog === CLASS.cast) continue;
-    const what =
-      descriptor.kind === 'routine' && sources.formatRoutine !== undefined
-        ? sources.formatRoutine(descriptor)
-        : `${kindOf(descriptor)} ${shown(descriptor)}`;
-    const place = { catalog, object: descriptor.id, column: 0, what };
-    yield* usesAt(place, descriptor);
-    if (descriptor.kind === 'table') yield* policyTargets(descriptor, what);
-    if (descriptor.kind !== 'table' && descriptor.kind !== 'view') continue;
-    for (const [i, { name, acl }] of columnsByName(descriptor).entries()) {
-      if (acl === undefined) continue;
-      const at = { ...place, column: i + 1, what: `column ${name} of ${what}` };
-      yield* grantsAt(at, acl, ownerOf(descriptor));
-    }
+  const { kinds, roles, descriptors } = sources;
+  for (const holder of descriptors.filter(isOwnable)) {
+    for (const { from, role, type } of kindOfDescriptor(kinds, holder).roleReferences(holder))
+      yield {
+        at: kindAt(kinds, from, holder).catalogAddress(from, holder),
+        what: from,
+        role,
+        type,
+      };
   }
   for (const object of roles.objects) {
     const place = placeOf(sources, object);
-    if (place !== undefined) yield* usesAt(place, object);
+    if (place !== undefined) for (const each of rolesOfOwned(object)) yield { ...place, ...each };
   }
   for (const { oid, role, schema, kind, acl } of roles.defaults) {
     const name = roles.roles.find((each) => each.oid === role)?.name ?? '';
     const where = schema === undefined ? '' : ` in schema ${schema}`;
     const what = `default privileges on new ${KINDS[kind]} belonging to role ${name}${where}`;
-    const place = { catalog: CLASS.defaultAcl, object: oid, column: 0, what };
-    yield* usesAt(place, { owner: role, acl });
-  }
-}
-
-function* policyTargets({ rowSecurity }: TableDescriptor, table: string): Iterable<RoleUse> {
-  for (const { oid = 0, name, roles } of rowSecurity?.policies ?? []) {
-    const what = `policy ${name} on ${table}`;
-    const place = { catalog: CLASS.policy, object: oid, column: 0, what };
-    for (const role of roles) if (role !== PUBLIC) yield { ...place, role, kind: 'policy' };
+    for (const each of rolesOfOwned({ owner: role, acl }))
+      yield { at: [CLASS.defaultAcl, oid], what, ...each };
   }
 }
 
 const KINDS = { r: 'relations', S: 'sequences', f: 'functions', T: 'types', n: 'schemas' } as const;
-
-function* usesAt(place: Place, owned: Owned): Iterable<RoleUse> {
-  const owner = ownerOf(owned);
-  yield { ...place, role: owner, kind: 'owner' };
-  yield* grantsAt(place, owned.acl ?? [], owner);
-}
-
-function* grantsAt(place: Place, acl: Acl, owner: number): Iterable<RoleUse> {
-  const roles = new Set(acl.flatMap(({ grantee, grantor }) => [grantee, grantor]));
-  for (const role of roles) {
-    if (role !== owner && role !== PUBLIC) yield { ...place, role, kind: 'privileges' };
-  }
-}
 
 function placeOf(
   { roles, schemas, extensions }: UseSources,
   object: OwnedObject,
 ): Place | undefined {
   const { kind, of } = object;
-  const at = (catalog: number, oid: number, what: string): Place => {
-    return { catalog, object: oid, column: 0, what };
-  };
+  const at = (catalog: number, oid: number, what: string): Place => ({ at: [catalog, oid], what });
   switch (kind) {
     case 'd':
       return at(CLASS.database, Number(of), `database ${databaseWithOid(roles, Number(of))?.name}`);

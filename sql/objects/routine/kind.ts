@@ -19,6 +19,7 @@ import { descriptorOperations } from '../common-operations.ts';
 import { onTypes, onUses } from '../references.ts';
 import { remapRoutine } from '../remap.ts';
 import { resolveStoredNames } from './upgrade.ts';
+import { ownerAndPrivileges } from '../role-references.ts';
 
 export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   ...descriptorOperations('routine'),
@@ -44,6 +45,8 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   describe: describeRoutine,
   drop: removeRoutine,
   remap: remapRoutine,
+  // In PostgreSQL, a cast has no owner.
+  roleReferences: (routine) => (routine.word === 'cast' ? [] : ownerAndPrivileges(routine)),
   upgrade: resolveStoredNames,
 
   references(routine) {

@@ -2,29 +2,33 @@
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { ColumnDescriptor, IndexColumn, TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../../catalog/descriptors.ts';
-import { typesOfPartitionKey } from '../../catalog/types/embedded-types.ts';
-import { usesColumn } from '../../catalog/tables/index-parts.ts';
 import { isPartition } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Inheritance } from '../../catalog/partitions/inheritance.ts';
 import { indexOfKey } from '../../catalog/partitions/partition-map.ts';
+import { usesColumn } from '../../catalog/tables/index-parts.ts';
+import { typesOfPartitionKey } from '../../catalog/types/embedded-types.ts';
 import type { DescriptorKind, IdMap } from '../../ddl/object-kind.ts';
-import { referencesToAncestors, updateReferencedTables } from './constraints/foreign-keys.ts';
-import { removeChildFromParent } from './partitions/inheritance-links.ts';
 import { removeReplicaCount } from '../../ddl/table-replicas.ts';
 import { descriptorOperations, requireFreeRelationPlace } from '../common-operations.ts';
-import { policyReferences, remapPolicies } from '../policy/kind.ts';
+import { policyReferences, policyRoleReferences, remapPolicies } from '../policy/kind.ts';
+import { removeRoleFromPolicies } from '../policy/policies.ts';
 import { ofTypeDefinition, onTypes } from '../references.ts';
 import { remapConfiguration, remapStoredSql, remapType, remapTypes, remapUses } from '../remap.ts';
+import { ownerAndPrivileges } from '../role-references.ts';
 import { statisticsReferences } from '../statistics/kind.ts';
 import { remapTriggers, triggerReferences } from '../trigger/kind.ts';
 import { ruleReferences } from '../view/kind.ts';
 import { columnReferences } from './columns/kind.ts';
+import { referencesToAncestors, updateReferencedTables } from './constraints/foreign-keys.ts';
 import { constraintReferences } from './constraints/kind.ts';
 import { indexReferences } from './indexes/kind.ts';
+import { removeChildFromParent } from './partitions/inheritance-links.ts';
 
 export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
   ...descriptorOperations('table'),
   checkMove: requireFreeRelationPlace,
+  roleReferences: (table) => [...ownerAndPrivileges(table), ...policyRoleReferences(table)],
+  removeRole: removeRoleFromPolicies,
 
   references(table) {
     const own = addressOf(table);

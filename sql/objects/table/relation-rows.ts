@@ -30,7 +30,7 @@ import { isSystemRelation, isSystemView } from '../../catalog/system/system-tabl
 import { collationOf, typeLayout } from '../../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../../catalog/tables/operator-classes.ts';
 import { classOidOf } from '../../pg-catalog/rows/operator-class-rows.ts';
-import { definitionOf, materializedOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
+import { materializedOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
 import { namedPart } from '../../types/user-types.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import {
@@ -39,7 +39,6 @@ import {
   inheritedColumn,
   inheritedKey,
 } from './partitions/inheritance-rows.ts';
-import { viewNodeTree } from '../../pg-catalog/deparse/view-node-tree.ts';
 
 const HEAP = 2;
 /** Bits of `pg_index.indoption`. */
@@ -397,35 +396,3 @@ function foreignKeyRow(
 }
 
 // -- sequences and rules --------------------------------------------------------------------------------------------
-
-export function* sequenceRows({ relation: sequence }: RelationFacts): Iterable<SystemRow> {
-  if (sequence.kind !== 'sequence') return;
-  yield {
-    seqrelid: sequence.id,
-    seqtypid: sequence.type.oid,
-    seqstart: sequence.start,
-    seqincrement: sequence.increment,
-    seqmax: sequence.max,
-    seqmin: sequence.min,
-    seqcache: sequence.cache,
-    seqcycle: sequence.cycles,
-  };
-}
-
-/**
- * Yields a view's `pg_rewrite` row. PostgreSQL represents a view as a `_RETURN` rule that substitutes the view's query.
- */
-export function* ruleRows({ relation, others }: RelationFacts): Iterable<SystemRow> {
-  const view = definitionOf(relation);
-  if (view?.ruleOid === undefined) return;
-  yield {
-    oid: view.ruleOid,
-    rulename: '_RETURN',
-    ev_class: view.id,
-    ev_type: '1',
-    ev_enabled: 'O',
-    is_instead: true,
-    ev_qual: '<>',
-    ev_action: viewNodeTree(view, others),
-  };
-}

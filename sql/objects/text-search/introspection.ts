@@ -1,19 +1,51 @@
-/** Rows of the text search catalogs, such as `pg_ts_config` and `pg_ts_dict`. */
+/** Text search configurations and dictionaries in the system catalogs, with the built-in parser and templates. */
 import { must } from '../../../src/base/assert.ts';
+import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
+import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
+import { asConfiguration, dictionaryOfDescriptor } from '../../catalog/types/search-objects.ts';
 import type { Configuration, Dictionary } from '../../functions/search/configurations.ts';
 import { CONFIGURATIONS, DICTIONARIES } from '../../functions/search/configurations.ts';
 import { KINDS_IN_ORDER } from '../../functions/search/tokens.ts';
+import type { Identify, Introspection } from '../../pg-catalog/introspection.ts';
+import { inSchema } from '../../pg-catalog/object-naming.ts';
+import { ofNonRelations } from '../../pg-catalog/row-sources.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import {
   DEFAULT_PARSER_OID,
   SHIPPED_CONFIGURATIONS,
   SHIPPED_DICTIONARIES,
 } from '../../types/search/shipped.ts';
-import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
-import { ownerOf } from '../../catalog/roles/role-privileges.ts';
-import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
-import { asConfiguration, dictionaryOfDescriptor } from '../../catalog/types/search-objects.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { REGCONFIG, REGDICTIONARY } from '../../types/sql-type.ts';
+
+export const CONFIGURATION_INTROSPECTION: Introspection = {
+  rows: {
+    pg_ts_config: [ofNonRelations(configurationRows)],
+    pg_ts_config_map: [ofNonRelations(mappingRows)],
+    pg_ts_parser: [ofNonRelations(parserRows)],
+  },
+  identities: { [CLASS.configuration]: identifyAs(REGCONFIG) },
+  addresses: {},
+};
+
+export const DICTIONARY_INTROSPECTION: Introspection = {
+  rows: {
+    pg_ts_dict: [ofNonRelations(dictionaryRows)],
+    pg_ts_template: [ofNonRelations(templateRows)],
+  },
+  identities: { [CLASS.dictionary]: identifyAs(REGDICTIONARY) },
+  addresses: {},
+};
+
+function identifyAs(aliasType: SqlType): Identify {
+  return ({ searchObjects }, shown, { catalog, object }) => {
+    const found = searchObjects.find((each) => each.id === object && classOf(each) === catalog);
+    return found && inSchema(found.kind, found, shown.nameOf(aliasType.oid, object));
+  };
+}
 
 export const TEMPLATE_OIDS = { simple: 3727, snowball: 13_150, unaccent: 13_299 } as const;
 
@@ -29,7 +61,7 @@ function namespaceOf(schema: SchemaSnapshot, name: string): number | undefined {
   return home === undefined ? undefined : schema.schemaOid(home);
 }
 
-export function* parserRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function* parserRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   yield {
     oid: DEFAULT_PARSER_OID,
     prsname: 'default',
@@ -37,7 +69,7 @@ export function* parserRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   };
 }
 
-export function* templateRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function* templateRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const [tmplname, oid] of Object.entries(TEMPLATE_OIDS)) {
     const tmplnamespace = namespaceOf(schema, tmplname);
     if (tmplnamespace !== undefined) yield { oid, tmplname, tmplnamespace };
@@ -50,7 +82,7 @@ function dictionaryRow({ oid, template, options }: Dictionary): SystemRow {
   return { oid, dicttemplate: TEMPLATE_OIDS[template], dictinitoption };
 }
 
-export function* dictionaryRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function* dictionaryRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const made of schema.searchObjects) {
     if (made.kind !== 'text search dictionary') continue;
     const place = { dictname: made.name, dictnamespace: schema.schemaOid(made.schema) };
@@ -68,7 +100,7 @@ export function* dictionaryRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   }
 }
 
-export function* configurationRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function* configurationRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   const cfgnamespace = schema.schemaOid('pg_catalog');
   for (const [cfgname, oid] of SHIPPED_CONFIGURATIONS) {
     yield { oid, cfgname, cfgnamespace, cfgowner: BOOTSTRAP, cfgparser: DEFAULT_PARSER_OID };
@@ -87,7 +119,7 @@ function mappingsOf(mapcfg: number, configuration: Configuration): SystemRow[] {
   );
 }
 
-export function* mappingRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+function* mappingRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const { id, mappings } of userConfigurations(schema)) yield* mappingsOf(id, mappings);
   for (const [oid, configuration] of CONFIGURATIONS) yield* mappingsOf(oid, configuration);
 }

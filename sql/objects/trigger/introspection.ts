@@ -1,14 +1,31 @@
-/**
- * Rows of `pg_trigger` and `pg_constraint` for triggers. Unlike in PostgreSQL, foreign keys have no
- * internal triggers in `pg_trigger`.
- */
+/** Triggers in the system catalogs. Unlike in PostgreSQL, foreign keys have no internal triggers in `pg_trigger`. */
 import { must } from '../../../src/base/assert.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
+import type { PartIntrospection } from '../../pg-catalog/introspection.ts';
+import { partNaming } from '../../pg-catalog/object-naming.ts';
 import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
+import { ofRelations } from '../../pg-catalog/row-sources.ts';
 import type { RelationTrigger } from '../../pg-catalog/schema-snapshot.ts';
+
+export const TRIGGER_INTROSPECTION: PartIntrospection = {
+  rows: { pg_trigger: [ofRelations(triggerRows)] },
+  ...partNaming('trigger', CLASS.trigger, triggersIn),
+  comments(holder, add) {
+    for (const { oid, comment, constraint, constraintComment } of triggersIn(holder)) {
+      add(CLASS.trigger, oid, comment);
+      add(CLASS.constraint, constraint?.oid, constraintComment);
+    }
+  },
+};
+
+function triggersIn(holder: Descriptor): readonly TriggerDescriptor[] {
+  return 'triggers' in holder ? (holder.triggers ?? []) : [];
+}
 
 /** Bits of `pg_trigger.tgtype`. */
 const FOR_EACH_ROW = 1;
@@ -17,7 +34,7 @@ const EVENTS = { insert: 4, delete: 8, update: 16, truncate: 32 } as const;
 
 const FIRINGS = { origin: 'O', replica: 'R', always: 'A', never: 'D' } as const;
 
-export function* triggerRows({ relation }: RelationFacts): Iterable<SystemRow> {
+function* triggerRows({ relation }: RelationFacts): Iterable<SystemRow> {
   if (relation.kind === 'sequence') return;
   for (const trigger of relation.triggers ?? []) {
     const { routine, args, constraint } = trigger;

@@ -1,24 +1,63 @@
-/** System catalog rows for user-defined types, and for the row types of tables and views. */
-import type { Descriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
-import { asRelation } from '../../catalog/descriptors.ts';
-import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
-import { OWNER } from '../../catalog/system/oids.ts';
-import { ownedColumns } from '../../catalog/system/owned-columns.ts';
-import type { SystemRow } from '../../catalog/system/system-row.ts';
-import { typeRow } from '../../catalog/system/type-rows.ts';
+/** User-defined types, and the row types of tables and views, in the system catalogs. */
 import { must } from '../../../src/base/assert.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { arrayOf } from '../../types/type-registry.ts';
-import { typeOid } from '../../types/sql-type.ts';
-import { attribute } from '../table/relation-rows.ts';
-import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import type { Descriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
+import { asRelation, typeOf } from '../../catalog/descriptors.ts';
+import { CLASS, OWNER } from '../../catalog/system/oids.ts';
+import { ownedColumns } from '../../catalog/system/owned-columns.ts';
+import { userRangeRows } from '../../catalog/system/range-rows.ts';
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { enumRows, typeRow } from '../../catalog/system/type-rows.ts';
+import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
+import { writtenType } from '../../catalog/types/type-names.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { ObjectAddress, ObjectIdentity } from '../../functions/catalog-lookups.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import { deparseDefaultSql } from '../../pg-catalog/deparse/deparse-expressions.ts';
-import type { TablePart } from '../../pg-catalog/table-contents.ts';
+import type { Introspection } from '../../pg-catalog/introspection.ts';
+import { columnIn, fullTypeName, inSchema, onlyName } from '../../pg-catalog/object-naming.ts';
+import type { TablePart } from '../../pg-catalog/row-sources.ts';
+import { ofNonRelations, ofTypes } from '../../pg-catalog/row-sources.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import type { ObjectNames } from '../../types/format-context.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { REGCLASS, REGTYPE, typeOid } from '../../types/sql-type.ts';
+import { arrayOf, catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
+import { namedPart, userTypeName } from '../../types/user-types.ts';
+import { attribute } from '../table/relation-rows.ts';
+
+export const TYPE_INTROSPECTION: Introspection = {
+  rows: {
+    pg_type: [{ perObject: typePart }],
+    pg_attribute: [ofTypes(attributeRows)],
+    pg_class: [ofTypes(compositeClassRows)],
+    pg_constraint: [ofTypes(domainConstraintRows)],
+    pg_enum: [ofTypes(enumRows)],
+    pg_range: [ofNonRelations(userRangeRows)],
+  },
+  identities: {
+    [CLASS.type]: identifyType,
+    [CLASS.relation]: identifyComposite,
+    [CLASS.constraint]: identifyDomainCheck,
+  },
+  addresses: {
+    type(_schema, known, { names }) {
+      return { catalog: CLASS.type, object: known.oidOf(REGTYPE.oid, onlyName(names)), column: 0 };
+    },
+    'domain constraint'(schema, known, { names: [first = ''], args }) {
+      const { domain } = schema.type(known.oidOf(REGTYPE.oid, first)) ?? {};
+      const check = domain?.checks.find(({ name }) => name === args[0]);
+      if (check !== undefined) return { catalog: CLASS.constraint, object: check.oid, column: 0 };
+      const message = `constraint "${args.join()}" for domain ${domain?.name ?? first} does not exist`;
+      throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
+    },
+  },
+};
 
 const OWNED = { owner: 'typowner', acl: 'typacl' } as const;
 
 /** Returns the `pg_type` rows of a type, or of a relation's row type, with those of its array type. */
-export function typePart(schema: SchemaSnapshot, of: Descriptor): TablePart | undefined {
+function typePart(schema: SchemaSnapshot, of: Descriptor): TablePart | undefined {
   const type = typeOfDescriptor(of);
   const origin = of.kind === 'type' ? of : asRelation(of);
   if (type === undefined || origin === undefined) return undefined;
@@ -72,7 +111,7 @@ function domainColumns(type: SqlType): SystemRow {
 }
 
 /** Yields the `pg_class` row of a composite type, which has the same OID as the type. */
-export function* compositeClassRows(type: TypeDescriptor, namespace: number): Iterable<SystemRow> {
+function* compositeClassRows(type: TypeDescriptor, namespace: number): Iterable<SystemRow> {
   const { id, name, owner = OWNER, attributes } = type;
   if (attributes === undefined) return;
   yield {
@@ -90,11 +129,11 @@ export function* compositeClassRows(type: TypeDescriptor, namespace: number): It
   };
 }
 
-export function attributeRows({ id, attributes = [] }: TypeDescriptor): Iterable<SystemRow> {
+function attributeRows({ id, attributes = [] }: TypeDescriptor): Iterable<SystemRow> {
   return attributes.map(({ name, type }, i) => attribute(id, { name, type, number: i + 1 }));
 }
 
-export function domainConstraintRows(type: TypeDescriptor, namespace: number): Iterable<SystemRow> {
+function domainConstraintRows(type: TypeDescriptor, namespace: number): Iterable<SystemRow> {
   return (type.domain?.checks ?? []).map(({ oid, name, sql, isNotValidated }) => ({
     oid,
     conname: name,
@@ -108,4 +147,55 @@ export function domainConstraintRows(type: TypeDescriptor, namespace: number): I
     confmatchtype: ' ',
     conbin: sql,
   }));
+}
+
+function identifyType(
+  schema: SchemaSnapshot,
+  shown: ObjectNames,
+  { object }: ObjectAddress,
+): ObjectIdentity | undefined {
+  const type = schema.type(object) ?? typeOfOid(object);
+  if (type === undefined) return undefined;
+  const place = {
+    schema: userTypeName(namedPart(type))?.schema ?? 'pg_catalog',
+    name: catalogNameOf(type),
+  };
+  const identity = fullTypeName(type);
+  return {
+    ...inSchema('type', place, shown.nameOf(REGTYPE.oid, typeOid(type))),
+    identity,
+    names: [identity],
+  };
+}
+
+function identifyComposite(
+  schema: SchemaSnapshot,
+  shown: ObjectNames,
+  { object, column }: ObjectAddress,
+): ObjectIdentity | undefined {
+  const type = schema.composite(object);
+  if (type === undefined) return undefined;
+  const whole = inSchema('composite type', type, shown.nameOf(REGCLASS.oid, type.id));
+  const found = type.attributes?.[column - 1];
+  return column === 0 ? whole : found && columnIn(whole, found.name);
+}
+
+function identifyDomainCheck(
+  schema: SchemaSnapshot,
+  _shown: ObjectNames,
+  { object }: ObjectAddress,
+): ObjectIdentity | undefined {
+  const found = schema.domainCheck(object);
+  if (found === undefined) return undefined;
+  const { name } = found.check;
+  const domain = writtenType(typeOf(found.type));
+  return {
+    kind: 'domain constraint',
+    schema: found.type.schema,
+    name: undefined,
+    identity: `${quoteIdentifier(name)} on ${domain}`,
+    names: [domain],
+    args: [name],
+    description: `constraint ${name}`,
+  };
 }

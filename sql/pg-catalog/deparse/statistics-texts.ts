@@ -1,28 +1,7 @@
-/** Catalog rows and definitions of the extended statistics objects made by CREATE STATISTICS. */
-import { must } from '../../../src/base/assert.ts';
+/** Finds and prints the extended statistics objects made by CREATE STATISTICS. */
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { ownerOf } from '../../catalog/roles/role-privileges.ts';
-import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { ColumnGroup } from '../../catalog/tables/tuning.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
-import type { RelationFacts } from '../relation-facts.ts';
-import { columnNumbers } from '../table-parts.ts';
-
-export function* columnGroupRows({ relation, namespace }: RelationFacts): Iterable<SystemRow> {
-  if (relation.kind !== 'table') return;
-  for (const { oid, name, kinds, columnIds, target = -1 } of relation.traits?.columnGroups ?? []) {
-    yield {
-      oid,
-      stxrelid: relation.id,
-      stxname: name,
-      stxnamespace: namespace,
-      stxowner: ownerOf(relation),
-      stxstattarget: target,
-      stxkeys: columnIds.map((id) => must(columnNumbers(relation).get(id))),
-      stxkind: kinds.map((kind) => kind.charCodeAt(0)),
-    };
-  }
-}
 
 export function columnGroupWith(
   tables: readonly TableDescriptor[],

@@ -55,8 +55,7 @@ import { isUpdatableColumn, updatableEvents } from './updatable.ts';
 import { deparseView } from '../deparse/deparse-view.ts';
 import { schemaOfOperatorClass } from '../rows/operator-class-rows.ts';
 import { SYSTEM_COLLATIONS } from '../../catalog/types/collations.ts';
-import { identify } from './object-identities.ts';
-import { addressOf } from './object-addresses.ts';
+import { findAddress, identify } from './object-identities.ts';
 import { SearchNames } from './search-names.ts';
 import { PartitionLookups } from './partition-lookups.ts';
 import { definitionOf } from '../../catalog/tables/table-kinds.ts';
@@ -327,7 +326,7 @@ export class CatalogObjectNames implements CatalogLookups {
   }
 
   addressOf(kind: string, names: readonly string[], args: readonly string[]): ObjectAddress {
-    return addressOf(this.#schema, this, { kind, names, args });
+    return findAddress(this.#schema, this, { kind, names, args });
   }
 
   comment(catalog: string | undefined, object: number, column: number): string | null {

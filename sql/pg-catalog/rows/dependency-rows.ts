@@ -8,7 +8,7 @@ import type {
 } from '../../catalog/dependencies.ts';
 import { distinctEdges } from '../../catalog/dependencies.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
-import { namedIndexes } from '../../catalog/descriptors.ts';
+import { isOwnable, namedIndexes } from '../../catalog/descriptors.ts';
 import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named-relations.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
@@ -16,15 +16,11 @@ import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import { LANGUAGE_OIDS } from '../../catalog/system/built-in-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { kindAt, referencesOf } from '../../ddl/object-kind.ts';
-import { KINDS } from '../../objects/all-kinds.ts';
-import { isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
-import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
 import { standardBodyOf, usedByDefaults } from '../deparse/standard-bodies.ts';
 import type { RelationFacts } from '../relation-facts.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
-import { TEMPLATE_OIDS } from '../../objects/text-search/introspection.ts';
 
 /** The values of `deptype`. PostgreSQL has no counterpart of embedded copies. */
 const LETTERS: Readonly<Record<DependencyType, string | undefined>> = {
@@ -37,7 +33,7 @@ const LETTERS: Readonly<Record<DependencyType, string | undefined>> = {
   embedded: undefined,
 };
 
-function depends(
+export function depends(
   object: CatalogAddress,
   on: CatalogAddress,
   type: DependencyType = 'normal',
@@ -47,14 +43,11 @@ function depends(
   return { classid, objid, objsubid, refclassid, refobjid, refobjsubid, deptype: LETTERS[type] };
 }
 
-/** Yields the rows of a descriptor's edges. `find` must know the relations and routines that they lead to. */
-function* declaredRows(
-  holder: Descriptor,
-  find: (id: number) => Descriptor | undefined,
-): Iterable<SystemRow> {
+/** Yields the rows of a descriptor's edges. */
+function* declaredRows(holder: Descriptor, schema: SchemaSnapshot): Iterable<SystemRow> {
   const shown = (address: Address): CatalogAddress => {
-    const found = address.id === holder.id ? holder : find(address.id);
-    return kindAt(KINDS, address, found).catalogAddress(address, found);
+    const found = address.id === holder.id ? holder : schema.descriptor(address.id);
+    return kindAt(schema.kinds, address, found).catalogAddress(address, found);
   };
   // The columns that a foreign key references come from `ReferencedKey`, which changes less often than their table.
   const isOfKey = ({ from, to, type }: Dependency): boolean =>
@@ -63,7 +56,7 @@ function* declaredRows(
     type === 'normal' &&
     holder.kind === 'table' &&
     holder.foreignKeys.some(({ oid }) => oid === from.part);
-  for (const edge of distinctEdges(referencesOf(KINDS, holder))) {
+  for (const edge of distinctEdges(referencesOf(schema.kinds, holder))) {
     if (LETTERS[edge.type] !== undefined && !isOfKey(edge))
       yield depends(shown(edge.from), shown(edge.to), edge.type);
   }
@@ -90,7 +83,7 @@ export function* relationDependencyRows(
   const { relation, namespace, others, referencedKeys } = facts;
   if (isSystemRelation(relation)) return;
   yield depends([CLASS.relation, relation.id], [CLASS.schema, namespace]);
-  yield* declaredRows(linked(relation, schema), (id) => schema.descriptor(id));
+  yield* declaredRows(linked(relation, schema), schema);
   if (relation.kind === 'table') yield* partitionKeyRows(relation, others);
   for (const [i, { oid }] of relation.kind === 'table' ? relation.foreignKeys.entries() : []) {
     const own: CatalogAddress = [CLASS.constraint, must(oid)];
@@ -127,7 +120,7 @@ export function* typeDependencyRows(
   const own: CatalogAddress = [CLASS.type, type.id];
   if (!isFixedOid(type.id)) yield depends(own, [CLASS.schema, namespace]);
   if (type.attributes !== undefined) yield depends([CLASS.relation, type.id], own, 'internal');
-  yield* declaredRows(linked(type, schema), (id) => schema.descriptor(id));
+  yield* declaredRows(linked(type, schema), schema);
 }
 
 export function* routineDependencyRows(
@@ -137,37 +130,18 @@ export function* routineDependencyRows(
   const own: CatalogAddress = [classOf(routine), routine.id];
   if (routine.word !== 'cast') yield depends(own, [CLASS.schema, schema.schemaOid(routine.schema)]);
   if (routine.language === 'plpgsql') yield depends(own, [CLASS.language, LANGUAGE_OIDS.plpgsql]);
-  yield* declaredRows(routine, (id) => schema.descriptor(id));
+  yield* declaredRows(routine, schema);
   const unresolved =
     resolvedBodyOf(routine) === undefined ? standardBodyOf(schema, routine) : undefined;
   for (const used of [...(unresolved?.uses ?? []), ...usedByDefaults(schema, routine)])
     yield depends(own, used);
 }
 
-/** Yields the rows of collations and text search objects. */
+/** Yields the rows of the kinds that need nothing but their edges and their schema, such as collations. */
 export function* otherDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const object of [...schema.collations, ...schema.searchObjects]) {
+  for (const object of schema.nonRelations.descriptors) {
+    if (!isOwnable(object) || object.kind === 'type' || object.kind === 'routine') continue;
     yield depends([classOf(object), object.id], [CLASS.schema, schema.schemaOid(object.schema)]);
-    yield* declaredRows(object, (id) => schema.descriptor(id));
+    yield* declaredRows(object, schema);
   }
-}
-
-/** Marks the members of extensions. Dumps then omit them and rely on CREATE EXTENSION. */
-export function* extensionMemberRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
-  for (const { name, oid } of extensions) {
-    for (const member of membersOf(name))
-      yield depends(member, [CLASS.extension, oid], 'extension');
-  }
-}
-
-function* membersOf(extension: string): Iterable<CatalogAddress> {
-  for (const { oid } of OPERATOR_CLASS_LIST.filter((each) => each.extension === extension)) {
-    yield [CLASS.operatorClass, oid];
-    yield [CLASS.operatorFamily, oid];
-  }
-  const type = TYPES_OF_EXTENSIONS.get(extension);
-  if (type !== undefined) yield [CLASS.type, type];
-  if (extension !== 'unaccent') return;
-  yield [CLASS.dictionary, must(SHIPPED_DICTIONARIES.get(extension))];
-  yield [CLASS.template, TEMPLATE_OIDS[extension]];
 }

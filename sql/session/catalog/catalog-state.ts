@@ -19,9 +19,13 @@ import {
   TEMPORARY_SCHEMA_DISPLAY_NAME,
 } from '../../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { KINDS } from '../../objects/all-kinds.ts';
 import { LayeredMap } from '../../pg-catalog/layered-map.ts';
 import type { CatalogLists } from '../../pg-catalog/schema-snapshot.ts';
 import { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import { lazy } from '../../../src/base/lazy.ts';
+
+const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
 
 /** Number of descriptors that are applied to a snapshot in one step, without yielding. */
 const APPLIED_AT_ONCE = 500;
@@ -63,7 +67,7 @@ export function* readState(
   const stored = before.with(decoded);
 
   const { statisticsVersion } = cache;
-  let schema = from?.schema ?? SchemaSnapshot.initial();
+  let schema = from?.schema ?? initialSnapshot();
   const changes = new Map<number, Descriptor | undefined>();
   for (const id of statisticsVersion === from?.statisticsVersion ? [] : before.keys()) {
     const shown = schema.descriptor(id);

@@ -33,7 +33,9 @@ import {
 import { alterTableById } from '../alteration.ts';
 import { changeTable } from '../partitions/inheritance-links.ts';
 
-type Column = Pick<ColumnDescriptor, 'id' | 'name'> & { readonly defaultOid?: number | undefined };
+type Column = Pick<ColumnDescriptor, 'id' | 'name' | 'comment'> & {
+  readonly defaultOid?: number | undefined;
+};
 
 export function columnsOfHolder(holder: Descriptor | undefined): readonly Column[] {
   if (holder?.kind === 'type') return holder.attributes ?? [];

@@ -1,0 +1,57 @@
+/** Extensions and their built-in members in the system catalogs. */
+import { must } from '../../../src/base/assert.ts';
+import type { CatalogAddress } from '../../catalog/dependencies.ts';
+import { ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
+import { CLASS } from '../../catalog/system/oids.ts';
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
+import type { Introspection } from '../../pg-catalog/introspection.ts';
+import { globalNaming } from '../../pg-catalog/object-naming.ts';
+import { ofNonRelations } from '../../pg-catalog/row-sources.ts';
+import { depends } from '../../pg-catalog/rows/dependency-rows.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
+import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import { TEMPLATE_OIDS } from '../text-search/introspection.ts';
+import { EXTENSIONS } from './extensions.ts';
+
+export const EXTENSION_INTROSPECTION: Introspection = {
+  rows: {
+    pg_extension: [ofNonRelations(extensionRows)],
+    pg_depend: [ofNonRelations(extensionMemberRows)],
+  },
+  ...globalNaming('extension', CLASS.extension, ({ extensions }) => extensions),
+};
+
+function* extensionRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { oid, name, schema: home } of schema.extensions) {
+    yield {
+      oid,
+      extname: name,
+      extnamespace: schema.schemaOid(home),
+      extowner: ownerOf(ownedObject(schema.roles, 'e', oid)),
+      extrelocatable: true,
+      extversion: EXTENSIONS.get(name)?.version ?? '1.0',
+    };
+  }
+}
+
+/** Marks the members of extensions. Dumps then omit them and rely on CREATE EXTENSION. */
+function* extensionMemberRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { name, oid } of extensions) {
+    for (const member of membersOf(name))
+      yield depends(member, [CLASS.extension, oid], 'extension');
+  }
+}
+
+function* membersOf(extension: string): Iterable<CatalogAddress> {
+  for (const { oid } of OPERATOR_CLASS_LIST.filter((each) => each.extension === extension)) {
+    yield [CLASS.operatorClass, oid];
+    yield [CLASS.operatorFamily, oid];
+  }
+  const type = TYPES_OF_EXTENSIONS.get(extension);
+  if (type !== undefined) yield [CLASS.type, type];
+  if (extension !== 'unaccent') return;
+  yield [CLASS.dictionary, must(SHIPPED_DICTIONARIES.get(extension))];
+  yield [CLASS.template, TEMPLATE_OIDS[extension]];
+}
