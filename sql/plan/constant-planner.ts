@@ -55,7 +55,7 @@ import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { TableCheck } from './changes/change-writing.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
-import { withTypeRenamed } from './renamed-types.ts';
+import { mapChildren, withTypeRenamed } from './renamed-types.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { mapEmbedded, migrateValue } from '../types/user-types.ts';
 import { typesAfter } from './domain-expressions.ts';
@@ -138,7 +138,7 @@ export class ConstantPlanner {
         defaultSql(expr, { name: column, type }, text, [type, ...named]),
       checkSql: (expr, table) => {
         bindRow(table, expr, text, 'check constraints');
-        return printExpression(withTypeSchemas(expr, typesEmbeddedIn(table)));
+        return printExpression(toStore(expr, table));
       },
       generatedSql: (expr, table, column) => {
         if (!checkImmutable(bindGenerated(table, column, expr, text).scalar, table)) {
@@ -147,13 +147,13 @@ export class ConstantPlanner {
             'generation expression is not immutable',
           );
         }
-        return textInIndex(withTypeSchemas(expr, typesEmbeddedIn(table)));
+        return textInIndex(toStore(expr, table));
       },
       indexExpression: (expr, table) => {
         const { scalar } = bindValue(table, expr, text, 'index expressions');
         requireImmutable(checkImmutable(scalar, table), 'expression');
         return {
-          sql: textInIndex(withTypeSchemas(expr, typesEmbeddedIn(table))),
+          sql: textInIndex(toStore(expr, table)),
           type: scalar.type,
         };
       },
@@ -162,7 +162,7 @@ export class ConstantPlanner {
           checkImmutable(bindRow(table, expr, text, 'index predicates').scalar, table),
           'predicate',
         );
-        return textInIndex(withTypeSchemas(expr, typesEmbeddedIn(table)));
+        return textInIndex(toStore(expr, table));
       },
       withType,
       columnsOf: (expr) => columnNames(expr),
@@ -315,6 +315,25 @@ function withType(
 interface NamedType {
   readonly name: string;
   readonly type: SqlType;
+}
+
+/**
+ * Returns the form in which an expression over the table's row is stored. Types and functions get their schemas, and
+ * `(t).a` becomes `a`, so that every column that the expression reads appears as a column reference.
+ */
+function toStore(expr: Expr, table: TableDescriptor): Expr {
+  const isColumn = (name: string | undefined): boolean =>
+    table.columns.some((column) => column.name === name);
+  const isOwnRow = (row: Expr): boolean =>
+    row.kind === 'star ref' || (row.kind === 'column ref' && !isColumn(row.parts.at(-1)));
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const part = node as Expr;
+    return part.kind === 'field' && isColumn(part.name) && isOwnRow(part.operand)
+      ? { kind: 'column ref', parts: [part.name], position: part.position }
+      : mapChildren(node, change);
+  };
+  return withTypeSchemas(change(expr) as Expr, typesEmbeddedIn(table));
 }
 
 function boundDefault(
