@@ -16,7 +16,7 @@ import type { PartIntrospection } from '../../pg-catalog/introspection.ts';
 import { partNaming } from '../../pg-catalog/object-naming.ts';
 import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
 import { ofRelations } from '../../pg-catalog/row-sources.ts';
-import { policiesIn } from './kind.ts';
+import { policiesIn } from './policies.ts';
 
 export const POLICY_INTROSPECTION: PartIntrospection = {
   rows: { pg_policy: [ofRelations(policyRows)] },

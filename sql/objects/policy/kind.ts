@@ -1,16 +1,11 @@
 /** Row security policies as catalog objects. */
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency, isSameAddress } from '../../catalog/dependencies.ts';
-import type {
-  Descriptor,
-  PolicyDescriptor,
-  RowSecurity,
-  TableDescriptor,
-} from '../../catalog/descriptors.ts';
+import type { PolicyDescriptor, RowSecurity, TableDescriptor } from '../../catalog/descriptors.ts';
 import { conditionsIn } from '../../catalog/tables/row-security.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { IdMap, ObjectKind, RoleReference } from '../../ddl/object-kind.ts';
-import { changePoliciesOf } from './policies.ts';
+import { changePoliciesOf, policiesIn } from './policies.ts';
 import type { Part } from '../common-operations.ts';
 import { describeDescriptor, partOperations, withoutPart, withPart } from '../common-operations.ts';
 import { onUses } from '../references.ts';
@@ -25,10 +20,6 @@ export const POLICY_KIND: ObjectKind<Part<PolicyDescriptor>> = {
   setComment: (editor, { holder, part }, comment) =>
     changePoliciesOf(editor, holder, (all) => withPart(all, part.oid, { comment })),
 };
-
-export function policiesIn(holder: Descriptor): readonly PolicyDescriptor[] {
-  return holder.kind === 'table' ? (holder.rowSecurity?.policies ?? []) : [];
-}
 
 export function policyRoleReferences(table: TableDescriptor): RoleReference[] {
   return policiesIn(table).flatMap(({ oid, roles }) => {

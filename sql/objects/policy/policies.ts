@@ -93,7 +93,7 @@ function* dropPolicy(editor: SchemaEditor, statement: DropPolicy): Steps<void> {
     return;
   }
   const table = yield* requireTable(editor, on);
-  if (ifExists && !policiesOf(table).some((policy) => policy.name === name.name)) {
+  if (ifExists && !policiesIn(table).some((policy) => policy.name === name.name)) {
     const what = `policy "${name.name}" for relation "${on.name}"`;
     editor.ports.notice('00000', `${what} does not exist, skipping`);
     return;
@@ -168,19 +168,19 @@ function* requireOwnedTable(editor: SchemaEditor, name: QualifiedName): Steps<Ta
   return table;
 }
 
-function policiesOf({ rowSecurity }: TableDescriptor): readonly PolicyDescriptor[] {
-  return rowSecurity?.policies ?? [];
+export function policiesIn(holder: Descriptor): readonly PolicyDescriptor[] {
+  return holder.kind === 'table' ? (holder.rowSecurity?.policies ?? []) : [];
 }
 
 function requirePolicy(table: TableDescriptor, name: string): PolicyDescriptor {
-  const found = policiesOf(table).find((policy) => policy.name === name);
+  const found = policiesIn(table).find((policy) => policy.name === name);
   if (found !== undefined) return found;
   const message = `policy "${name}" for table "${table.name}" does not exist`;
   throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
 }
 
 function requireFreePolicyName(table: TableDescriptor, name: string): void {
-  if (!policiesOf(table).some((policy) => policy.name === name)) return;
+  if (!policiesIn(table).some((policy) => policy.name === name)) return;
   const message = `policy "${name}" for table "${table.name}" already exists`;
   throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
 }
@@ -214,7 +214,7 @@ export function* removeRoleFromPolicies(
   table: TableDescriptor,
   role: number,
 ): Steps<void> {
-  const policies = policiesOf(table);
+  const policies = policiesIn(table);
   if (!policies.some(({ roles }) => roles.includes(role))) return;
   if (!(yield* editor.userPrivileges()).owns(table)) {
     const roleName = roleWithOid(yield* editor.ports.catalog.roles(), role)?.name ?? '';

@@ -34,6 +34,7 @@ const DEFAULT_ATTRIBUTES = {
   connectionLimit: -1,
 };
 const USES_SHOWN_MAX = 100;
+
 function denied(message: string): SqlError {
   return new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
 }

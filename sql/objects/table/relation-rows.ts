@@ -394,5 +394,3 @@ function foreignKeyRow(
     confdelsetcols: key.setColumnIds?.map((id) => must(numbers.get(id))),
   };
 }
-
-// -- sequences and rules --------------------------------------------------------------------------------------------

@@ -42,6 +42,19 @@ export function columnsOfHolder(holder: Descriptor | undefined): readonly Column
   return holder?.kind === 'table' || holder?.kind === 'view' ? columnsByName(holder) : [];
 }
 
+const numbers = new WeakMap<Descriptor, ReadonlyMap<number | undefined, number>>();
+
+/** Returns a column's `attnum`, or 0. The numbers are cached, because callers ask for every column of a wide relation. */
+function columnNumber(holder: Descriptor | undefined, id: number | undefined): number {
+  if (holder === undefined) return 0;
+  let known = numbers.get(holder);
+  if (known === undefined) {
+    known = new Map(columnsOfHolder(holder).map((each, i) => [each.id, i + 1]));
+    numbers.set(holder, known);
+  }
+  return known.get(id) ?? 0;
+}
+
 function describeColumn(editor: SchemaEditor, { holder, part }: Part<Column>): string {
   return `column ${part.name} of ${holder.kind === 'type' ? 'composite ' : ''}${describeDescriptor(editor, holder)}`;
 }
@@ -76,11 +89,7 @@ export const COLUMN_KIND: ObjectKind<Part<Column>> = {
       ? { holder, part }
       : undefined;
   },
-  catalogAddress: ({ id, part }, holder) => [
-    CLASS.relation,
-    id,
-    columnsOfHolder(holder).findIndex((each) => each.id === part) + 1,
-  ],
+  catalogAddress: ({ id, part }, holder) => [CLASS.relation, id, columnNumber(holder, part)],
   describe: describeColumn,
   setComment: (editor, column, comment) => changeColumn(editor, column, { comment }),
 
