@@ -1,0 +1,44 @@
+/**
+ * The ports through which a node reaches the places where backups are kept. Every failure rejects with a `BackupError`
+ * that names the location and the object. A call that is aborted rejects with the signal's reason.
+ */
+
+export interface StoredObject {
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+/**
+ * Immutable objects below one location. A name is a relative path whose parts consist of letters, digits, `.`, `_` and
+ * `-`. Every call ends within a bounded time, after a few retries of its own. A write that fails may still take effect.
+ */
+export interface ObjectStore {
+  /** The location in canonical form, so that two spellings of one place compare equal. */
+  readonly location: string;
+  /**
+   * Stores the concatenated parts atomically and durably. Returns false and changes nothing if the name exists. That
+   * may be the effect of an earlier try of this very call.
+   */
+  create(name: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<boolean>;
+  /** Returns the object or a part of it, which is shorter if the object ends earlier. Undefined if it does not exist. */
+  read(
+    name: string,
+    part: { readonly offset: number; readonly length: number },
+    signal: AbortSignal,
+  ): Promise<Buffer | undefined>;
+  /** Lists all objects below a folder, which is empty or ends with `/`, in the order of their names. */
+  list(folder: string, signal: AbortSignal): AsyncIterable<StoredObject>;
+  /** Removing an object that does not exist succeeds. */
+  remove(name: string, signal: AbortSignal): Promise<void>;
+}
+
+export interface BackupPorts {
+  /** Returns the store at a location from a statement, without any I/O. Throws `bad_location` or `not_configured`. */
+  open(location: string): ObjectStore;
+  /** Returns the 32 bytes of a key from the node's configuration. Rejects with `wrong_key`. */
+  key(name: string): Promise<Uint8Array>;
+  /** Raw DEFLATE. The real ports compress in the thread pool, and the simulator's compress inline. */
+  deflate(bytes: Uint8Array): Promise<Buffer>;
+  /** Rejects with a plain `Error` unless the input is valid and expands to exactly `sizeBytes`. */
+  inflate(bytes: Uint8Array, sizeBytes: number): Promise<Buffer>;
+}

@@ -1,0 +1,100 @@
+/**
+ * The interface through which SQL takes and reads backups. A backup holds keys and values. Only the SQL layer knows
+ * which objects they form, so it implements RESTORE on top of a `BackupSnapshot`.
+ *
+ * A location is the text from the statement, such as `file:nightly` or `s3://bucket/prod`. All methods throw
+ * `BackupError` or `KvError`.
+ */
+import { QuorateError } from '../errors.ts';
+import type { NodeId } from '../ids.ts';
+import type { PackedRows } from '../packed-rows.ts';
+import type { Span } from '../span.ts';
+import type { Timestamp } from '../timestamp.ts';
+
+export type BackupErrorCode =
+  /** The location is malformed, or outside of what the node's configuration allows. */
+  | 'bad_location'
+  /** The node or the cluster is not set up for the request, for example because a member runs an older release. */
+  | 'not_configured'
+  /** The location holds no backup. */
+  | 'no_backup'
+  /** The backup does not cover the requested time. */
+  | 'not_covered'
+  /** A file is missing or fails its checksum. */
+  | 'damaged'
+  | 'newer_format'
+  /** The key is unknown to the node, or does not decrypt the backup. */
+  | 'wrong_key'
+  /** Another job or cluster is writing to the location. */
+  | 'in_use'
+  | 'store_full'
+  /** The store refused the node's credentials, or a directory's permissions did. */
+  | 'store_denied'
+  /** The store failed or did not answer. Trying again later may succeed. */
+  | 'store_unavailable';
+
+export class BackupError extends QuorateError<BackupErrorCode> {
+  override readonly name = 'BackupError';
+  /** What the user can do about the error, in full sentences. */
+  readonly hint: string;
+
+  constructor(code: BackupErrorCode, message: string, hint: string, cause?: unknown) {
+    super(code, message, undefined, cause);
+    this.hint = hint;
+  }
+}
+
+/** The state of a backup job or of a running restore, for `SHOW BACKUP JOBS`, metrics and warnings. */
+export interface BackupJobStatus {
+  readonly location: string;
+  readonly kind: 'full' | 'incremental' | 'continuous' | 'restore';
+  /** A job that is `retrying` has an `error` that may pass. A `failed` one has given up. */
+  readonly state: 'waiting' | 'running' | 'retrying' | 'done' | 'failed';
+  /** The node that runs the job. */
+  readonly nodeId: NodeId | undefined;
+  /** The newest time to which the location can be restored. */
+  readonly restorableTo: Timestamp | undefined;
+  /** The resolved timestamp of a running job's feed. */
+  readonly resolved: Timestamp | undefined;
+  /** The progress of the running full backup or restore, in bytes of keys and values. The total is an estimate. */
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+  readonly error: string | undefined;
+}
+
+export interface OpenOptions {
+  /** The time to restore. Defaults to the newest restorable point. */
+  readonly asOf: Timestamp | undefined;
+  /** The name of a configured key. Defaults to the name with which the backup was taken. */
+  readonly key: string | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** The catalog and the tables of a cluster as of one time. It is listed as a running restore until it is closed. */
+export interface BackupSnapshot {
+  readonly ts: Timestamp;
+  /** The newest timestamp in the location. It is at or above `ts`. */
+  readonly endTs: Timestamp;
+  readonly clusterId: string;
+  /** The release that wrote the backup. Its rows and descriptors are in the stored format of that release. */
+  readonly releaseVersion: number;
+  /**
+   * Reads the rows of the spans, which must be in key order. It reads only the blocks that overlap them, but visits
+   * every segment since the last full backup, so pass many spans to one call. Memory use is bounded.
+   */
+  read(spans: readonly Span[]): BackupCursor;
+  close(): void;
+}
+
+export interface BackupCursor {
+  /** Returns the next rows in key order, or undefined at the end. They are never empty, and lie within one span. */
+  next(): Promise<PackedRows | undefined>;
+  close(): void;
+}
+
+export interface Backups {
+  /** Lists the backup jobs and the running restores of the whole cluster. */
+  jobs(signal: AbortSignal): Promise<readonly BackupJobStatus[]>;
+  /** Checks the location, the key, the format and that no segment up to the time is missing. */
+  open(location: string, options: OpenOptions): Promise<BackupSnapshot>;
+}

@@ -1,0 +1,64 @@
+/**
+ * The change feed: the committed writes to some spans, as whole transactions in commit order.
+ *
+ * A feed is *resolved* at a timestamp once it has delivered every commit at or below it. Intervals are `(after,
+ * resolved]` everywhere, so a resolved timestamp is all that a consumer has to store. It can open a new feed from
+ * there at any node. Transactions with the same commit timestamp are delivered as one (FEED-5).
+ *
+ * Writers never wait for a feed. A consumer that may fall behind by more than `--history` needs a protection
+ * (protections.ts).
+ */
+import type { Key, Span } from '../span.ts';
+import type { Timestamp } from '../timestamp.ts';
+
+export interface FeedOptions {
+  /** The spans to follow, in key order. They must not overlap. */
+  readonly spans: readonly Span[];
+  /** The feed begins with the first commit above this timestamp. It never forwards a clock. */
+  readonly after: Timestamp;
+  /** Whether changes carry the value that they replaced. */
+  readonly wantsOld?: boolean;
+  /**
+   * A prompt feed delivers a commit within a few round trips, by closing timestamps on demand (FEED-2). Any other feed
+   * is about a second behind, and adds almost no messages.
+   */
+  readonly isPrompt?: boolean;
+  /** Closes the feed. A pending `next` then throws `cancelled`. */
+  readonly signal: AbortSignal;
+}
+
+/** The net change of one key in one transaction. Schema fences are not changes. */
+export interface FeedChange {
+  readonly key: Key;
+  /** The commit timestamp. */
+  readonly ts: Timestamp;
+  /** Undefined for a deletion. */
+  readonly value: Uint8Array | undefined;
+  /** The value before the commit. Undefined if there was none, or if the feed was opened without `wantsOld`. */
+  readonly old: Uint8Array | undefined;
+}
+
+export interface FeedBatch {
+  /**
+   * About a megabyte of changes at most, ordered by timestamp and then by key. Changes above `resolved` belong to one
+   * large transaction, which continues in the next batch.
+   */
+  readonly changes: readonly FeedChange[];
+  /** Every commit at or below this timestamp is complete with this batch. It never falls. */
+  readonly resolved: Timestamp;
+}
+
+export interface KvFeed {
+  /**
+   * Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. The feed reads ahead
+   * only while a call is pending, so a slow consumer costs no memory.
+   *
+   * It waits through splits, merges, elections and lost quorums. It throws `too_old` if versions that the feed still
+   * needs have been collected, `cancelled`, or a `ScratchError`. The feed is unusable after an error.
+   */
+  next(): Promise<FeedBatch>;
+  /** Returns the span that keeps the resolved timestamp from rising, if it has done so for several seconds. */
+  stalledAt(): Span | undefined;
+  /** Frees the feed's memory and scratch files. */
+  close(): void;
+}

@@ -1,0 +1,53 @@
+/** The feed of `LocalKv`. Every commit is resolved at once, and nothing is ever collected. */
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import type { Span } from '../../src/base/span.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { LocalKv } from './local-kv.ts';
+
+const POLL_MS = 10;
+
+export class LocalFeed implements KvFeed {
+  readonly #kv: LocalKv;
+  readonly #options: FeedOptions;
+  #resolved: Timestamp;
+  #upTo: Timestamp;
+  #waiting: FeedChange[] = [];
+  #isClosed = false;
+
+  constructor(kv: LocalKv, options: FeedOptions) {
+    this.#kv = kv;
+    this.#options = options;
+    this.#resolved = options.after;
+    this.#upTo = options.after;
+  }
+
+  async next(): Promise<FeedBatch> {
+    const { spans, wantsOld = false, signal } = this.#options;
+    while (this.#waiting.length === 0) {
+      if (this.#isClosed || signal.aborted) throw new KvError('cancelled', 'the feed was closed');
+      this.#upTo = this.#kv.now();
+      if (this.#upTo <= this.#resolved) {
+        await new Promise<void>((resolve) => this.#kv.after(POLL_MS, resolve));
+        continue;
+      }
+      this.#waiting = spans
+        .flatMap((span) => this.#kv.changesIn(span, this.#resolved))
+        .map((change) => (wantsOld ? change : { ...change, old: undefined }))
+        .sort((a, b) => a.ts - b.ts);
+      break;
+    }
+    const changes = this.#waiting.splice(0, this.#kv.batchRows);
+    const next = this.#waiting[0];
+    this.#resolved = next === undefined ? this.#upTo : ((next.ts - 1) as Timestamp);
+    return { changes, resolved: this.#resolved };
+  }
+
+  stalledAt(): Span | undefined {
+    return undefined;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}
