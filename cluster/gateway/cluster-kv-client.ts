@@ -50,6 +50,7 @@ import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';
 import type { KvPeers } from '../../src/base/kv/peer-question.ts';
+import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -68,6 +69,7 @@ interface WholeCluster {
 export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
   readonly peers: KvPeers;
+  readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
   readonly #records: AdvisoryLockRecords;
   readonly #advisoryLockMonitor: AdvisoryLockMonitor;

@@ -15,4 +15,6 @@ export const SINCE = {
   lockAhead: 4,
   /** An older node changes the schema without maintaining the dependency graph. */
   dependencyGraph: 4,
+  /** An older leader serves no feeds, and would collect the history that a protection keeps. */
+  feeds: 4,
 } as const;

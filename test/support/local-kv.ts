@@ -39,6 +39,7 @@ import type {
 } from '../../src/base/kv/kv-advisory-lock.ts';
 import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
 import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
+import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
 import { LocalAdvisoryLock } from './local-kv-advisory-locks.ts';
 import { LocalLocks } from './local-kv-locks.ts';
 import type { LockOwner } from './local-kv-locks.ts';
@@ -80,6 +81,7 @@ const BATCH_ROWS = 1000;
 
 export class LocalKv implements KvClient, LocalStore {
   readonly peers = NO_PEERS;
+  readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly nodeId: NodeId;
   readonly locks = new LocalLocks();
   readonly cluster = localCluster(this);

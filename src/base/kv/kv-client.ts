@@ -28,6 +28,7 @@ import type { ScanPieces } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
 import type { KvPeers } from './peer-question.ts';
+import type { Protections } from './protections.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -623,4 +624,5 @@ export interface KvClient {
   nodes(): readonly NodeInfo[];
   readonly cluster: ClusterAdmin;
   readonly space: SpaceAdmin;
+  readonly protections: Protections;
 }

@@ -1,0 +1,156 @@
+/**
+ * Stores protections as rows in the system span, with ordinary transactions. The cluster's nodes follow these rows, and
+ * mark the ones that they give up as lost (`cluster/space/protections`).
+ */
+import { must } from '../assert.ts';
+import { asBuffer } from '../bytes.ts';
+import { prefixSpan, type Key } from '../span.ts';
+import { maxTimestamp, minTimestamp, type Timestamp } from '../timestamp.ts';
+import { SINCE } from '../version.ts';
+import { ROW_END, SYSTEM_SPAN } from './keyspace.ts';
+import type { KvClient, KvRow } from './kv-client.ts';
+import { KvError } from './kv-errors.ts';
+import type { Protection, Protections } from './protections.ts';
+
+export const PROTECTIONS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}protections/` as Key);
+
+export interface ProtectionRow extends Protection {
+  /** The snapshot of the owner's last `protect` or `advance`. It identifies the period that `idleMs` counts. */
+  readonly renewedAt: Timestamp;
+  /** How much time the nodes have recorded since that renewal. It preserves their count across restarts. */
+  readonly idleMs: number;
+}
+
+export interface ProtectionsAt {
+  readonly ts: Timestamp;
+  readonly rows: readonly ProtectionRow[];
+}
+
+/** Returns the row to store, null to delete it, or the given row to leave it unchanged. */
+type RowUpdate = (
+  row: ProtectionRow | undefined,
+  snapshot: Timestamp,
+) => ProtectionRow | undefined | null;
+
+const TXN_BYTES = 1 << 20;
+const TRIES_MAX = 20;
+
+export function decodeProtection({ key, value }: KvRow): ProtectionRow {
+  const stored = JSON.parse(asBuffer(value).toString()) as Omit<ProtectionRow, 'owner'>;
+  const { ts, lost, renewedAt, idleMs } = stored;
+  return { owner: protectionOwnerOf(key), ts, lost, renewedAt, idleMs };
+}
+
+export function protectionOwnerOf(key: Key): string {
+  return Buffer.from(key.slice(PROTECTIONS_SPAN.start.length, -1), 'latin1').toString();
+}
+
+function encodeProtection({ ts, lost, renewedAt, idleMs }: ProtectionRow): Uint8Array {
+  return Buffer.from(JSON.stringify({ ts, lost, renewedAt, idleMs }));
+}
+
+function isLive(row: ProtectionRow | undefined): row is ProtectionRow & { lost: undefined } {
+  return row !== undefined && row.lost === undefined;
+}
+
+export class ProtectionRows implements Protections {
+  readonly #kv: Pick<KvClient, 'begin' | 'clusterVersion'>;
+
+  constructor(kv: Pick<KvClient, 'begin' | 'clusterVersion'>) {
+    this.#kv = kv;
+  }
+
+  /**
+   * A row cannot contain its own commit timestamp, so it stores the snapshot, which is slightly lower. History is
+   * guaranteed only from the commit: a node that has not seen the row yet has not collected beyond that (FEED-6).
+   */
+  async protect(owner: string, signal: AbortSignal): Promise<Timestamp> {
+    if (this.#kv.clusterVersion() < SINCE.feeds) {
+      throw new KvError(
+        'unavailable',
+        `history cannot be protected until every node runs version ${SINCE.feeds} or newer`,
+      );
+    }
+    const { ts } = await this.#update(owner, signal, (row, snapshot) =>
+      isLive(row) ? row : { owner, ts: snapshot, lost: undefined, renewedAt: snapshot, idleMs: 0 },
+    );
+    return ts;
+  }
+
+  async advance(owner: string, ts: Timestamp, signal: AbortSignal): Promise<boolean> {
+    const { before } = await this.#update(owner, signal, (row, snapshot) => {
+      if (!isLive(row)) return row;
+      // A timestamp in the future would not cover what a later `protect` returns.
+      const advanced = maxTimestamp(row.ts, minTimestamp(ts, snapshot));
+      return { ...row, ts: advanced, renewedAt: snapshot, idleMs: 0 };
+    });
+    return isLive(before);
+  }
+
+  async release(owner: string, signal: AbortSignal): Promise<void> {
+    await this.#update(owner, signal, (row) => row && null);
+  }
+
+  async list(signal: AbortSignal): Promise<readonly Protection[]> {
+    const { rows } = await this.read(signal);
+    return rows.map(({ owner, ts, lost }) => ({ owner, ts, lost }));
+  }
+
+  /** Reads all rows at a current snapshot. */
+  async read(signal: AbortSignal): Promise<ProtectionsAt> {
+    const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+    try {
+      const rows: ProtectionRow[] = [];
+      const cursor = txn.scan(PROTECTIONS_SPAN, undefined);
+      for (let batch = await cursor.next(); batch !== undefined; batch = await cursor.next()) {
+        rows.push(...batch.map(decodeProtection));
+      }
+      return { ts: must(txn.snapshotTs), rows };
+    } finally {
+      txn.rollback();
+    }
+  }
+
+  /**
+   * Records the idle time of a protection, and its loss if `lost` is set. Returns false, and changes nothing, if the
+   * owner has renewed or released it since `seen`, or if it is already lost.
+   */
+  async recordIdle(
+    seen: ProtectionRow,
+    { idleMs, lost }: Pick<ProtectionRow, 'idleMs' | 'lost'>,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const isSame = (row: ProtectionRow | undefined): row is ProtectionRow & { lost: undefined } =>
+      isLive(row) && row.renewedAt === seen.renewedAt;
+    const { before } = await this.#update(seen.owner, signal, (row) =>
+      isSame(row) ? { ...row, idleMs: Math.max(row.idleMs, Math.floor(idleMs)), lost } : row,
+    );
+    return isSame(before);
+  }
+
+  /** Returns the previous row, and the commit timestamp, or the snapshot if nothing was written. */
+  async #update(
+    owner: string,
+    signal: AbortSignal,
+    update: RowUpdate,
+  ): Promise<{ before: ProtectionRow | undefined; ts: Timestamp }> {
+    const key = (PROTECTIONS_SPAN.start + Buffer.from(owner).toString('latin1') + ROW_END) as Key;
+    for (let tries = 1; ; tries++) {
+      const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+      try {
+        const value = await txn.get(key, undefined);
+        const snapshot = must(txn.snapshotTs);
+        const before = value && decodeProtection({ key, value });
+        const after = update(before, snapshot);
+        if (after === before) return { before, ts: snapshot };
+        await (after ? txn.put(key, encodeProtection(after), undefined) : txn.delete(key, undefined));
+        return { before, ts: await txn.commit() };
+      } catch (error) {
+        const isConflict = error instanceof KvError && error.retry === 'transaction';
+        if (!isConflict || tries >= TRIES_MAX) throw error;
+      } finally {
+        txn.rollback();
+      }
+    }
+  }
+}
