@@ -39,6 +39,7 @@ import type {
 } from '../../src/base/kv/kv-advisory-lock.ts';
 import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
 import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
+import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
 import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
 import { LocalAdvisoryLock } from './local-kv-advisory-locks.ts';
 import { LocalLocks } from './local-kv-locks.ts';
@@ -364,6 +365,19 @@ export class LocalKv implements KvClient, LocalStore {
         return key as Key;
     }
     return undefined;
+  }
+
+  /** Returns the versions of the span above `after`, in key order, each with the value that it replaced. */
+  changesIn(span: Span, after: Timestamp): FeedChange[] {
+    const changes: FeedChange[] = [];
+    for (const [key, versions] of this.#versions.entries(span.start)) {
+      if (key >= span.end) break;
+      for (const [i, { ts, value }] of versions.entries()) {
+        const old = versions[i - 1]?.value ?? undefined;
+        if (ts > after) changes.push({ key: key as Key, ts, value: value ?? undefined, old });
+      }
+    }
+    return changes;
   }
 
   fenceAt(tableId: number, ts: Timestamp): number {
