@@ -7,6 +7,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Disk } from '../../base/env/disk.ts';
 import type { Env, Network } from '../../base/env/env.ts';
+import type { BackupPorts } from '../../base/env/object-store.ts';
 import type { Sockets } from '../../base/env/sockets.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
@@ -32,6 +33,8 @@ export interface NodePorts {
   readonly engine: Engine;
   /** Temporary files to which large transactions spill their writes. */
   readonly scratch?: ScratchFiles;
+  /** The places where backups are kept. Without them, the node cannot take or restore backups. */
+  readonly backup?: BackupPorts;
   readonly usage: () => ProcessUsage;
   /** Undefined if the node does not use a real network. */
   readonly networkStatus?: () => NetworkStatus;

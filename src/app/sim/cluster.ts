@@ -22,6 +22,7 @@ import type { StatementWatcher } from './client.ts';
 import { CrashEngine } from './crash-engine.ts';
 import { SimDisk } from './disk.ts';
 import { MemoryScratch } from './memory-scratch.ts';
+import { MemoryStores } from './memory-stores.ts';
 import { SimSwitch } from './switch.ts';
 import { TimedEngine } from './timed-engine.ts';
 import type { Delay, SimWorld } from './world.ts';
@@ -83,11 +84,14 @@ export interface ClusterOptions {
   readonly isApart?: boolean;
   /** Gives the nodes scratch files, so that data that does not fit in memory can spill. */
   readonly hasScratch?: boolean;
+  /** The backup stores, if they are shared with another cluster. */
+  readonly stores?: MemoryStores;
 }
 
 export class EmbeddedCluster {
   readonly world: SimWorld;
   readonly net: SimSwitch;
+  readonly stores: MemoryStores;
   readonly machines: Machine[];
   readonly fatal: unknown[] = [];
   /** Total number of node starts in this cluster. */
@@ -102,6 +106,7 @@ export class EmbeddedCluster {
   constructor(world: SimWorld, options: ClusterOptions) {
     this.world = world;
     this.net = new SimSwitch(world);
+    this.stores = options.stores ?? new MemoryStores();
     this.#options = options;
     this.machines = Array.from({ length: options.size }, (_, i) => this.#newMachine(i + 1));
   }
@@ -238,6 +243,7 @@ export class EmbeddedCluster {
       disk: machine.disk,
       engine: new TimedEngine(machine.engine, storageTime),
       ...scratch,
+      backup: this.stores.ports(process.env.scheduler),
       usage: () => ({ ...NO_USAGE, disk: machine.diskSpace ?? NO_USAGE.disk }),
       makeSessions: (kv) => {
         machine.sessions = new SqlSessionFactory(kv, process.env, {

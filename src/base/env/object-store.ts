@@ -26,7 +26,10 @@ export interface ObjectStore {
     part: { readonly offset: number; readonly length: number },
     signal: AbortSignal,
   ): Promise<Buffer | undefined>;
-  /** Lists all objects below a folder, which is empty or ends with `/`, in the order of their names. */
+  /**
+   * Lists all objects below a folder, which is empty or ends with `/`, in the order of their names. The names include
+   * the folder. Foreign files whose names are not valid are left out.
+   */
   list(folder: string, signal: AbortSignal): AsyncIterable<StoredObject>;
   /** Removing an object that does not exist succeeds. */
   remove(name: string, signal: AbortSignal): Promise<void>;
