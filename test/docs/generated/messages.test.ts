@@ -26,7 +26,7 @@ it('docs/reference/peer-messages.md is up to date', async () => {
     blocks: [
       prose(`Nodes exchange these messages besides those of Raft (\`cluster/raft/messages.ts\`). A message with a
         timeout is a call, which has a reply. The others are one-way, and may be lost. The column _since_ has the
-        first [version](../operate/back-up-and-upgrade.md#versions) that handles the message.
+        first [version](../operate/upgrade.md#versions) that handles the message.
         It is not sent to older nodes.`),
       table(
         ['message', 'direction', 'since', 'timeout', 'purpose'],
