@@ -43,6 +43,8 @@ import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
+import type { FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import { FeedReader } from '../feed/feed-reader.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
@@ -120,6 +122,10 @@ export class ClusterKvClient implements KvClient {
 
   begin(options: BeginOptions): SessionTxn {
     return new ClusterTxn(this.#services, options);
+  }
+
+  feed(options: FeedOptions): KvFeed {
+    return new FeedReader(this.#services.feeds, options);
   }
 
   /* ---------- row programs ---------- */

@@ -14,6 +14,7 @@ import type { ContentionGate } from './contention-gate.ts';
 import type { DeadlockDetector } from './locks/deadlock.ts';
 import type { ContendedTables } from './programs/contended-tables.ts';
 import type { LockCensus } from './locks/lock-census.ts';
+import type { FeedReaderPorts } from '../feed/feed-reader.ts';
 import type { LeaderScans } from './reads/leader-scans.ts';
 import type { OpenSnapshots } from './reads/open-snapshots.ts';
 import type { SpillOptions } from './writes/page-store.ts';
@@ -51,6 +52,7 @@ export interface TxnServices {
   readonly version: { readonly current: number };
   readonly questions: PeerQuestions;
   readonly leaderScans: LeaderScans;
+  readonly feeds: FeedReaderPorts;
   readonly gate: ContentionGate;
   readonly contendedTables: ContendedTables;
   readonly snapshots: OpenSnapshots;

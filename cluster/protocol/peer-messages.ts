@@ -15,6 +15,7 @@ import type { SurveyRequest, SurveyResponse } from '../placement/survey.ts';
 import { call, cast } from '../transport/peer-message.ts';
 import type { RoundAnswer, RoundRequest } from './bodies/clock-rounds.ts';
 import { ROUND_CODEC } from './bodies/clock-rounds.ts';
+import type { FeedAnswer, FeedPull } from './bodies/feeds.ts';
 import type {
   Announcement,
   CoalescedHeartbeat,
@@ -71,6 +72,13 @@ export const MESSAGES = {
     timeoutMs: SCAN_STEP_TIMEOUT_MS,
     route: 'gateway to leader',
     purpose: 'Run a plan fragment over some rows. The leader may decline.',
+  }),
+  feedPull: call<FeedPull, FeedAnswer>({
+    name: 'feed.pull',
+    since: 4,
+    timeoutMs: 8000,
+    route: 'gateway to leaders',
+    purpose: 'Fetch the next changes of a feed, and optionally close a timestamp.',
   }),
   clockRound: cast<RoundRequest>({
     name: 'clock.round',

@@ -207,11 +207,11 @@ export class Leadership {
       this.#checkTicks = 0;
       if (!this.#takeActiveQuorum()) return false;
     }
-    if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) this.#heartbeat(outlet);
+    if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) this.heartbeat(outlet);
     return true;
   }
 
-  #heartbeat({ now, messages }: Outbox): void {
+  heartbeat({ now, messages }: Outbox): void {
     this.#heartbeatTicks = 0;
     const { commitIndex } = this.#log;
     for (const { peer: to, match } of this.#peers) {

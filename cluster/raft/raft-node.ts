@@ -214,6 +214,11 @@ export class RaftNode {
       this.#requestVotes('prevote', this.#term + 1);
   }
 
+  /** Sends heartbeats now instead of at the next tick, if this node is the leader. */
+  heartbeat(): void {
+    this.#leadership?.heartbeat(this.#outbox());
+  }
+
   /**
    * Appends a new entry and returns its position. Returns undefined if this node is not the leader, is transferring
    * leadership, has too much uncommitted data, or cannot allow the entry's configuration change.

@@ -83,6 +83,11 @@ export class RangeState {
   appliedTerm = 0;
   ceiling: Timestamp = TS_ZERO;
   maxTs: Timestamp = TS_ZERO;
+  /**
+   * No version in the range is above this timestamp, so a feed can skip the range. It is not stored: a decoded state
+   * begins with `maxTs`.
+   */
+  lastWriteTs: Timestamp = TS_ZERO;
   horizon: Timestamp = TS_ZERO;
   /** The GC threshold. Reads and validation below it are rejected, because the versions they need may be gone. */
   threshold: Timestamp = TS_ZERO;
@@ -140,6 +145,7 @@ export class RangeState {
   decide(attemptId: AttemptId, outcome: Outcome): void {
     this.prepared.delete(attemptId);
     this.outcomes.decide(attemptId, outcome);
+    this.lastWriteTs = maxTimestamp(this.lastWriteTs, outcome.commitTs);
     this.dropStaged(attemptId);
   }
 
@@ -176,6 +182,7 @@ export class RangeState {
     const generation = descriptor.generation + 1;
     const right = new RangeState({ ...descriptor, rangeId: rightId, start: at, generation });
     this.descriptor = { ...descriptor, end: at, generation };
+    right.lastWriteTs = this.lastWriteTs;
     if (isBroken('RANGE-2')) return right;
     right.closed = new ClosedTimestamp(this.closed.at(this.appliedIndex));
     right.ceiling = this.ceiling;
@@ -199,6 +206,7 @@ export class RangeState {
     this.merges = { ...this.merges, begun: TS_ZERO };
     this.ceiling = maxTimestamp(this.ceiling, right.ceiling);
     this.maxTs = maxTimestamp(this.maxTs, right.maxTs);
+    this.lastWriteTs = maxTimestamp(this.lastWriteTs, right.lastWriteTs);
     this.horizon = maxTimestamp(this.horizon, right.horizon);
     this.threshold = maxTimestamp(this.threshold, right.threshold);
     this.outcomes.addAll(right.outcomes);
@@ -211,6 +219,7 @@ export class RangeState {
     this.appliedTerm = other.appliedTerm;
     this.ceiling = other.ceiling;
     this.maxTs = other.maxTs;
+    this.lastWriteTs = other.lastWriteTs;
     this.horizon = other.horizon;
     this.threshold = other.threshold;
     this.stagedBytes = other.stagedBytes;
@@ -265,6 +274,7 @@ export class RangeState {
     state.appliedTerm = reader.varint();
     state.ceiling = reader.f64() as Timestamp;
     state.maxTs = reader.f64() as Timestamp;
+    state.lastWriteTs = state.maxTs;
     state.horizon = reader.f64() as Timestamp;
     state.threshold = reader.f64() as Timestamp;
     for (let count = reader.varint(); count > 0; count--) {

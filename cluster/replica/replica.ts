@@ -391,8 +391,15 @@ export class Replica {
       if (holder.txnId !== undefined) leader.release(holder.txnId);
     };
     leader.pending.noteApplied(holder);
-    if (isPublishedByAppends(this)) release();
-    else void this.host.clock.publish(holder.ts).then(release);
+    if (isPublishedByAppends(this)) {
+      release();
+      return;
+    }
+    void this.host.clock.publish(holder.ts).then(() => {
+      release();
+      // A feed may be waiting for this commit.
+      this.host.wake(this.rangeId);
+    });
   }
 
   holderOf(record: Extract<Command, { kind: 'prepare' }>): PendingCommit {
@@ -535,6 +542,12 @@ export class Replica {
     const timer = env.scheduler.after(SUSPECT_WAIT_MS, () => this.#startRecovery(holder));
     await whenReleased(holder);
     timer.cancel();
+  }
+
+  /** Starts recovery of a prepare record that holds a feed back, if it is old or its gateway is unreachable. */
+  recoverIfSuspect(holder: PendingCommit, isGatewayUp: boolean): void {
+    const ageMs = this.host.env.clock.monotonicMs() - holder.sinceMs;
+    if (!isGatewayUp || ageMs > SUSPECT_WAIT_MS) this.#startRecovery(holder);
   }
 
   #startRecovery(holder: PendingCommit): void {

@@ -243,6 +243,11 @@ export class RaftGroup {
     if (this.data.needsSnapshot) this.#requestSnapshot();
   }
 
+  heartbeat(): void {
+    this.#setNow();
+    this.#raft.heartbeat();
+  }
+
   /**
    * Returns false if the replica lacks data or this node may have lost data (NODE-1). A replica that only lacks data
    * still votes and accepts entries.

@@ -129,6 +129,7 @@ export class Store {
   #isScheduled = false;
   #isStopped = false;
   #discardCount = 0;
+  #onProgress: (() => void) | undefined;
   #lastLeaderTickMs = 0;
   /** Ticks elapsed since the time by which the previous process of this node had certainly exited. */
   #ticks = 0;
@@ -180,6 +181,7 @@ export class Store {
       group: (range) => this.#groups.get(range),
       listensTo: (peer) => !this.#isStopped && ports.isVotingMember() && ports.accepts(peer),
       schedule: (group) => this.#schedule(group),
+      onAnswered: () => this.#onProgress?.(),
     });
     this.#options = withSharedTails(options, this.#groups);
     this.#host = {
@@ -370,6 +372,11 @@ export class Store {
 
   sizeOf(span: Span): Promise<number> {
     return this.#host.mvcc.sizeOf(span);
+  }
+
+  /** Sets the listener that is called after ranges may have applied entries, changed roles or heard from followers. */
+  onProgress(listener: () => void): void {
+    this.#onProgress = listener;
   }
 
   groupsIn(span: Span): readonly RaftGroup[] {
@@ -600,6 +607,7 @@ export class Store {
       group.applyCommitted();
       if (group.hasWork()) this.#schedule(group);
     }
+    this.#onProgress?.();
   }
 
   #persist(persisting: readonly [RaftGroup, Persisting][]): void {

@@ -42,6 +42,9 @@ export interface BulkSizes {
   readonly sortedRows: number;
   /** Maximum number of row locks in a transaction. Further rows get span locks (lock escalation). */
   readonly rowLocks: number;
+  /** The size of a change feed's pages and batches, and how much it sorts in memory before it spills. */
+  readonly feedBatchBytes: number;
+  readonly feedSpoolBytes: number;
 }
 
 export const bulkSizes: BulkSizes = {
@@ -60,4 +63,6 @@ export const bulkSizes: BulkSizes = {
   sortBlockBytes: 16 << 10,
   sortedRows: 1000,
   rowLocks: 100_000,
+  feedBatchBytes: 1 << 20,
+  feedSpoolBytes: 8 << 20,
 };

@@ -244,7 +244,7 @@ function escape(key: string): string {
   return key.includes('\0') ? key.replaceAll('\0', '\0\xff') : key;
 }
 
-function timestampBytes(value: number): string {
+export function timestampBytes(value: number): string {
   const high = Math.floor(value / 0x100000000);
   const low = value % 0x100000000;
   return String.fromCharCode(
@@ -258,7 +258,7 @@ function timestampBytes(value: number): string {
   );
 }
 
-function readTimestamp(text: string, offset: number): number {
+export function readTimestamp(text: string, offset: number): number {
   let value = 0;
   for (let i = offset; i < offset + TS_BYTES; i++) value = value * 256 + text.charCodeAt(i);
   return value;

@@ -31,6 +31,7 @@ import type { AttemptId, RangeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { DecodedColumns } from '../../src/base/packed-rows.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter } from '../../src/base/span.ts';
@@ -77,6 +78,8 @@ import type { ScanLayers } from './scan/mvcc-scan.ts';
 import { hasNewerHead, newerMem, newerOf, readHistory, scanLayers } from './scan/mvcc-scan.ts';
 import type {
   ApplyOptions,
+  ChangePage,
+  ChangeQuery,
   CollectCursor,
   CollectStep,
   CompactionEffort,
@@ -98,6 +101,7 @@ import { scanPacked } from './scan/packed-scan.ts';
 import { PageLoader } from './cache/page-loader.ts';
 import { RowPages } from './cache/row-pages.ts';
 import type { MemVersion, VersionId } from './memtable/version-rows.ts';
+import { readChanges } from './scan/changes.ts';
 import { MergedVersionStream } from './scan/version-stream.ts';
 import { WriterLock } from './maintenance/writer-lock.ts';
 
@@ -309,10 +313,7 @@ export class MvccStore implements Mvcc {
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
     if (this.newerInMemory(span, afterTs)) return true;
     if (afterTs >= this.windowFloor() || this.#isEngineEmpty) return false;
-    if (!isPoint(span)) {
-      const areOlder = this.#engine.allIn(span).every(({ ts }) => ts <= afterTs);
-      return hasNewerHead(areOlder ? this.#engine.loose : this.#engine, span, afterTs);
-    }
+    if (!isPoint(span)) return hasNewerHead(this.#engine.withNewer(span, afterTs), span, afterTs);
     const head = this.#engine.getSync(headKey(span.start));
     return head !== undefined && headTimestamp(head) > afterTs;
   }
@@ -337,6 +338,19 @@ export class MvccStore implements Mvcc {
 
   highestTs(): Timestamp {
     return this.#highestTs;
+  }
+
+  hasChangesInMemory(span: Span, afterTs: Timestamp): boolean | undefined {
+    // FEED-8: the versions of a Raft snapshot do not pass through the memtables.
+    const floor = isBroken('FEED-8') ? (this.#frozen ?? this.#active).floorTs : this.windowFloor();
+    return afterTs >= floor || this.#isEngineEmpty ? this.newerInMemory(span, afterTs) : undefined;
+  }
+
+  changes(query: ChangeQuery): Promise<ChangePage> {
+    const { span, after } = query;
+    const isRecent = this.hasChangesInMemory(span, after) !== undefined;
+    const engine = isRecent ? undefined : this.#engine.withNewer(span, after);
+    return readChanges({ tables: this.#tables(), engine, get: this.#forPages.get }, query);
   }
 
   apply(

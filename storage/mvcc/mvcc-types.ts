@@ -105,6 +105,33 @@ export interface VersionStream {
   close(): Promise<void>;
 }
 
+/** A request for the versions of a span in `(after, upTo]`. All of them must have been applied. */
+export interface ChangeQuery {
+  readonly span: Span;
+  readonly after: Timestamp;
+  readonly upTo: Timestamp;
+  readonly wantsOld: boolean;
+  /** A page ends after the change at which it reaches about this size. */
+  readonly limitBytes: number;
+}
+
+export interface KeyVersion {
+  readonly key: Key;
+  readonly ts: Timestamp;
+  /** Undefined for a tombstone. */
+  readonly value: Uint8Array | undefined;
+  /** The value that this version replaced, if there was one and the query wants it. */
+  old: Uint8Array | undefined;
+}
+
+/** All changes of a query whose key is below `end` and whose timestamp is at or below `upTo`. */
+export interface ChangePage {
+  /** In order of key, and oldest first within a key. */
+  readonly changes: readonly KeyVersion[];
+  readonly end: Key;
+  readonly upTo: Timestamp;
+}
+
 /** The GC thresholds of a node's ranges. No read is allowed below a range's threshold. */
 export interface Thresholds {
   /** The highest threshold of any range. */

@@ -15,6 +15,8 @@ import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type {
   ApplyOptions,
+  ChangePage,
+  ChangeQuery,
   CollectCursor,
   CollectStep,
   CompactionEffort,
@@ -79,6 +81,17 @@ export interface Mvcc {
   windowFloor(): Timestamp;
   /** Returns the highest timestamp of any version ever applied or installed on this node. */
   highestTs(): Timestamp;
+
+  // Change feeds.
+
+  /**
+   * Returns whether the span has a version above `afterTs`, or undefined if the memtables alone cannot tell. In that
+   * case `changes` has to scan the engine.
+   */
+  hasChangesInMemory(span: Span, afterTs: Timestamp): boolean | undefined;
+
+  /** Returns the first page of a query's changes. Its values may be views into the memtables. */
+  changes(query: ChangeQuery): Promise<ChangePage>;
 
   // Writes.
   /**

@@ -39,7 +39,8 @@ import type {
 } from '../../src/base/kv/kv-advisory-lock.ts';
 import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
 import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
-import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
+import { LocalFeed } from './local-kv-feed.ts';
+import type { FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
 import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
 import { LocalAdvisoryLock } from './local-kv-advisory-locks.ts';
 import { LocalLocks } from './local-kv-locks.ts';
@@ -125,6 +126,10 @@ export class LocalKv implements KvClient, LocalStore {
 
   begin(options: BeginOptions): SessionTxn {
     return new LocalTxn(this, options, ++this.#order);
+  }
+
+  feed(options: FeedOptions): KvFeed {
+    return new LocalFeed(this, options);
   }
 
   latestGet(k: Key, table: TableFence): MaybePromise<Uint8Array | undefined> {

@@ -160,6 +160,18 @@ export class PendingWrites {
     return this.#spanWriter(span, upTo, except);
   }
 
+  /** Returns all pending commits that write a key in the span at a timestamp at or below `upTo`. */
+  writersOf(span: Span, upTo: Timestamp): PendingCommit[] {
+    const writers: PendingCommit[] = [];
+    for (const holder of this.#all.values()) {
+      if (holder.ts > upTo) continue;
+      const first = holder.keys[lowerBound(holder.keys, span.start)] ?? span.end;
+      if (first < span.end || holder.spans.some((each) => spansOverlap(each, span)))
+        writers.push(holder);
+    }
+    return writers;
+  }
+
   /** Returns whether any pending commit has a timestamp at or below `upTo`. */
   hasAtOrBelow(upTo: Timestamp): boolean {
     for (const { ts } of this.#all.values()) if (ts <= upTo) return true;

@@ -27,16 +27,23 @@ export interface Published {
  * at that timestamp. Returns undefined if this replica is not a serving leader, or a write at or below the timestamp is
  * still possible.
  */
-export function tryCloseTimestamp(
-  replica: Replica,
-  { ts, atMs }: Published,
-): LogPosition | undefined {
+export function tryCloseTimestamp(replica: Replica, published: Published): LogPosition | undefined {
+  const { leaderState: leader } = replica;
+  if (leader === undefined || !excludesNewWrites(replica, published)) return undefined;
+  const { appliedIndex: index, appliedTerm: term } = replica.state;
+  return isBroken('TXN-19') ? { index, term } : closedPositionFor(replica, leader, published.ts);
+}
+
+/**
+ * Returns true if neither this leader nor a later one will propose a write at or below the published timestamp. Writes
+ * that are already pending may still commit there.
+ */
+export function excludesNewWrites(replica: Replica, { ts, atMs }: Published): boolean {
   const { leaderState: leader } = replica;
   // During a split, the right half may already have another leader.
-  if (leader === undefined || !leader.isServing || leader.isSplitting) return undefined;
-  const { appliedIndex: index, appliedTerm: term } = replica.state;
-  if (isBroken('TXN-19')) return { index, term };
-  if (replica.raft.leaseQuorumSentAt() <= atMs) return undefined;
+  if (leader === undefined || !leader.isServing || leader.isSplitting) return false;
+  if (isBroken('TXN-19')) return true;
+  if (replica.raft.leaseQuorumSentAt() <= atMs) return false;
   replica.host.hlc.forward(ts);
-  return closedPositionFor(replica, leader, ts);
+  return true;
 }

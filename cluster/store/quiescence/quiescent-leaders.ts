@@ -85,24 +85,29 @@ export class QuiescentLeaders {
   }
 
   /** Sends a coalesced heartbeat to each follower node, and wakes the ranges of silent followers. Called every tick. */
-  sendHeartbeats(): void {
-    const { env, transport, silentTicks } = this.#ports;
-    const sentAt = env.clock.monotonicMs();
+  tick(): void {
     for (const link of this.#links.values()) {
-      if (++link.silentTicks > silentTicks) {
-        this.#end(link);
-        continue;
-      }
-      const beat: CoalescedHeartbeat = {
-        number: link.next++,
-        sentAt,
-        offers: link.offers,
-        woken: link.woken,
-      };
-      link.offers = [];
-      link.woken = [];
-      transport.cast(link.peer, MESSAGES.quietBeat, beat);
+      if (++link.silentTicks > this.#ports.silentTicks) this.#end(link);
+      else this.#beat(link);
     }
+  }
+
+  /** Sends the coalesced heartbeats now, in addition to those of the ticks. */
+  sendHeartbeats(): void {
+    for (const link of this.#links.values()) this.#beat(link);
+  }
+
+  #beat(link: Link): void {
+    const { env, transport } = this.#ports;
+    const beat: CoalescedHeartbeat = {
+      number: link.next++,
+      sentAt: env.clock.monotonicMs(),
+      offers: link.offers,
+      woken: link.woken,
+    };
+    link.offers = [];
+    link.woken = [];
+    transport.cast(link.peer, MESSAGES.quietBeat, beat);
   }
 
   onHeartbeatReply(from: NodeId, answer: CoalescedHeartbeatReply): void {

@@ -26,6 +26,8 @@ export interface QuiescencePorts extends HeartbeatPorts {
   readonly idleTicks: number;
   /** Schedules the `Ready` loop for the range. */
   readonly schedule: (group: RaftGroup) => void;
+  /** Called after a follower has answered a coalesced heartbeat. */
+  readonly onAnswered: () => void;
 }
 
 /** Ticks between attempts to quiesce a range. */
@@ -70,7 +72,9 @@ export class QuiescentRanges {
       if (listensTo(from)) this.#followers.onHeartbeat(from, body);
     });
     transport.register(MESSAGES.quietAnswer, (body, { from }) => {
-      if (listensTo(from)) this.#leaders.onHeartbeatReply(from, body);
+      if (!listensTo(from)) return;
+      this.#leaders.onHeartbeatReply(from, body);
+      ports.onAnswered();
     });
     transport.onPeerChange((peer) => this.#leaders.onPeerChange(peer));
   }
@@ -135,7 +139,17 @@ export class QuiescentRanges {
       if (group.hasWork()) this.#ports.schedule(group);
     }
     this.#followers.tick();
-    this.#leaders.sendHeartbeats();
+    this.#leaders.tick();
+  }
+
+  /** Sends heartbeats for the ranges now, without waking those that are quiescent. */
+  sendHeartbeats(groups: readonly RaftGroup[]): void {
+    for (const group of groups) {
+      if (!this.#awake.has(group)) continue;
+      group.heartbeat();
+      this.#ports.schedule(group);
+    }
+    if (groups.some(({ quiet }) => quiet !== undefined)) this.#leaders.sendHeartbeats();
   }
 
   #onQuiesced(group: RaftGroup): void {

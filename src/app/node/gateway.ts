@@ -5,6 +5,7 @@ import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
 import type { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import { FeedServer } from '../../../cluster/feed/feed-server.ts';
 import { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client.ts';
 import { ContendedTables } from '../../../cluster/gateway/programs/contended-tables.ts';
 import { ContentionGate } from '../../../cluster/gateway/contention-gate.ts';
@@ -102,10 +103,18 @@ export function makeGateway(parts: GatewayParts): Gateway {
     schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
     wakeUps: new WakeUps(transport, peers),
     leaderScans: new LeaderScans(env, transport),
+    feeds: { env, self, transport, scratch: parts.scratch },
     version: parts.version,
     questions: new PeerQuestions(transport, peers),
     nodes: () => membership.current.nodes.map(({ id }) => parts.nodeInfo(id)),
   };
+  new FeedServer({
+    env,
+    store,
+    mvcc: parts.mvcc,
+    closedTs: (range) => parts.closedTimes.of(range),
+    isUp: (node) => parts.nodeInfo(node).isUp,
+  }).serve(transport);
   const holdWatch = new AdvisoryLockMonitor({ env, self, clock, transport });
   return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census };
 }

@@ -31,6 +31,8 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     sortBlockBytes: around(100),
     sortedRows: around(10),
     rowLocks: fewRowLocks(seed),
+    feedBatchBytes: 400 << (seed % 4),
+    feedSpoolBytes: 2000 << (seed % 3),
   };
   const settings = {
     memoryTableBytes: around(20_000),

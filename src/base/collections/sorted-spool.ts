@@ -97,7 +97,7 @@ export class SortedSpool<T> {
     const { scratch, memoryBytes } = this.#options;
     if (scratch === undefined || this.#bytes < memoryBytes) return;
     this.#sortAdded();
-    if (this.#bytes < memoryBytes / 2) return;
+    if (this.#isClosed || this.#bytes < memoryBytes / 2) return;
     await this.#mergeInto(scratch, [this.#inMemory], 0);
     this.#bytes = 0;
     for (let level = 0; this.#spilled.at(-FAN_IN)?.level === level; level++) {
@@ -171,7 +171,6 @@ export class SortedSpool<T> {
 
   /** Moves all items of the runs into a new run in a file. */
   async #mergeInto(scratch: ScratchFiles, runs: readonly Run<T>[], level: number): Promise<void> {
-    if (this.#isClosed) return;
     const file = scratch.open();
     const merged = new Run<T>(file, level);
     this.#spilled.push(merged);

@@ -21,6 +21,7 @@ import type {
   KvAdvisoryLock,
   LockGroup,
 } from './kv-advisory-lock.ts';
+import type { FeedOptions, KvFeed } from './kv-feed.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { FilterDecoder, ReadFilter } from './read-filter.ts';
 import type { ReadAdvisor } from './read-advisor.ts';
@@ -511,6 +512,9 @@ export interface KvClient {
    * snapshot when one is first needed (TXN-1).
    */
   begin(options: BeginOptions): SessionTxn;
+
+  /** Opens a change feed. It makes no progress in ranges whose leader runs a release without feeds. */
+  feed(options: FeedOptions): KvFeed;
   /**
    * Reads the newest committed value from the key's leader, under its lease (TXN-3). Only for statements in autocommit
    * mode.

@@ -50,8 +50,8 @@ export interface FeedBatch {
 
 export interface KvFeed {
   /**
-   * Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. The feed reads ahead
-   * only while a call is pending, so a slow consumer costs no memory.
+   * Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. The feed fetches
+   * changes only during these calls, and spills those that have to wait to scratch files.
    *
    * It waits through splits, merges, elections and lost quorums. It throws `too_old` if versions that the feed still
    * needs have been collected, `cancelled`, or a `ScratchError`. The feed is unusable after an error.

@@ -267,6 +267,11 @@ export class ExtentEngine implements Engine {
     return bytes;
   }
 
+  /** Returns an engine with the span's versions above `afterTs`. It leaves out the extents if they are all older. */
+  withNewer(span: Span, afterTs: number): Engine {
+    return this.allIn(span).every(({ ts }) => ts <= afterTs) ? this.loose : this;
+  }
+
   firstIn(span: Span): Extent | undefined {
     return firstIn(this.#extents, span);
   }

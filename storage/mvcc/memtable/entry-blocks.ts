@@ -96,6 +96,23 @@ export class EntryBlocks {
     return undefined;
   }
 
+  /** Returns the first `count` keys in the span that have a version above `afterTs`, or a few more. */
+  keysNewer({ start, end }: Span, afterTs: number, count: number): Key[] {
+    const blocks = this.#ordered();
+    const keys: Key[] = [];
+    const last = this.#blockFor(end);
+    for (let b = this.#blockFor(start); b <= last && keys.length < count; b++) {
+      const block = blocks[b];
+      if (block === undefined || block.tsMax <= afterTs) continue;
+      for (const entry of block.entries) {
+        if (this.#entries.newestTs(entry) <= afterTs) continue;
+        const key = this.#entries.keyOf(entry);
+        if (start <= key && key < end) keys.push(key);
+      }
+    }
+    return keys;
+  }
+
   #newerIn(entries: readonly number[], afterTs: number, step: 1 | -1): Key | undefined {
     const isNewer = (entry: number): boolean => this.#entries.newestTs(entry) > afterTs;
     const entry = step === 1 ? entries.find(isNewer) : entries.findLast(isNewer);

@@ -219,6 +219,15 @@ export class Memtable {
     return entry === undefined || (row !== undefined && row < entry) ? row : entry;
   }
 
+  /**
+   * Returns keys in the span that have a version above `afterTs`, unsorted and with duplicates. They include the first
+   * `count` such keys.
+   */
+  keysNewer(span: Span, afterTs: Timestamp, count: number): Key[] {
+    const entries = this.#blocks.keysNewer(span, afterTs, count);
+    return entries.concat(this.#bulk.keysNewer(span, afterTs, count));
+  }
+
   /** Returns the last key in the span that has a version above `afterTs`. */
   lastNewer(span: Span, afterTs: Timestamp): Key | undefined {
     const entry = this.#blocks.findNewer(span, afterTs, -1);

@@ -1,0 +1,291 @@
+/**
+ * The gateway's side of a change feed. It pulls from the leaders, sorts their changes into commit order, and releases
+ * those at or below the frontier. All participants of a transaction use one commit timestamp, so that yields whole
+ * transactions.
+ *
+ * The reader does no routing. It asks a node for the spans that the node last answered for, and all nodes for the rest.
+ * At most one pull to each node is outstanding.
+ */
+import { bulkSizes } from '../../src/base/bulk-sizes.ts';
+import { ByteReader } from '../../src/base/bytes.ts';
+import { Cancellation } from '../../src/base/cancellation.ts';
+import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
+import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../src/base/ids.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import { LongWork } from '../../src/base/long-work.ts';
+import type { ScratchFiles } from '../../src/base/scratch.ts';
+import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../src/base/span.ts';
+import { run } from '../../src/base/steps.ts';
+import { maxTimestamp, TS_ZERO, type Timestamp } from '../../src/base/timestamp.ts';
+import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
+import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
+import { readChange, writeChange } from '../protocol/bodies/feeds.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { Transport } from '../transport/transport.ts';
+import { Frontier } from './frontier.ts';
+
+export interface FeedReaderPorts {
+  readonly env: Pick<Env, 'clock' | 'scheduler'>;
+  readonly self: NodeId;
+  readonly transport: Pick<Transport, 'ask' | 'peersUp'>;
+  readonly scratch: ScratchFiles | undefined;
+}
+
+interface Pull {
+  readonly cancellation: Cancellation;
+  /** The lowest timestamp of the pulled spans, the timestamp to close, and `Frontier.orphanings` at the time. */
+  readonly lowest: Timestamp;
+  readonly closeAt: Timestamp;
+  readonly orphanings: number;
+}
+
+/** The state of the exchange with one node. */
+interface Link {
+  /** Stays set until the answer has been recorded. */
+  pull: Pull | undefined;
+  answer: FeedAnswer | undefined;
+  /** When the last answer arrived, and how long to wait after it. */
+  answeredMs: number;
+  pauseMs: number;
+}
+
+/** The interval at which a feed that is not prompt pulls. Closed timestamps advance at the same rate. */
+const POLL_MS = 500;
+/** The interval while the leader of some span is unknown. */
+const SEARCH_MS = 100;
+/** A span that has not advanced for this long is pulled from all nodes, because its leader may have been deposed. */
+const DOUBT_MS = 1500;
+/** The least pause after an answer that brought nothing. */
+const RETRY_MS = 5;
+const STALLED_MS = 5000;
+/** With this many bytes waiting, only the spans that hold the feed back are pulled. */
+const READ_AHEAD_BYTES = 2 * 2 ** 30;
+const NO_ANSWER: FeedAnswer = { sections: [], hasMore: false };
+
+const IN_COMMIT_ORDER: SpoolFormat<FeedChange> = {
+  keyOf: ({ ts, key }) => (timestampBytes(ts) + key) as Key,
+  sizeOf,
+  write: writeChange,
+  read: readChange,
+};
+
+export class FeedReader implements KvFeed {
+  readonly #ports: FeedReaderPorts;
+  readonly #options: FeedOptions;
+  readonly #frontier: Frontier;
+  readonly #spool: SortedSpool<FeedChange>;
+  readonly #links = new Map<NodeId, Link>();
+  readonly #work: LongWork;
+  #spooledBytes = 0;
+  #resolved: Timestamp;
+  /** The timestamp of the newest change received. Leaders report only published commits (FEED-3). */
+  #newest = TS_ZERO;
+  #waitingSinceMs: number | undefined;
+  #wake: (() => void) | undefined;
+  #error: Error | undefined;
+
+  constructor(ports: FeedReaderPorts, options: FeedOptions) {
+    this.#ports = ports;
+    this.#options = options;
+    this.#work = new LongWork(ports.env);
+    this.#frontier = new Frontier(options.spans, options.after, ports.env.clock.monotonicMs());
+    const memoryBytes = bulkSizes.feedSpoolBytes;
+    this.#spool = new SortedSpool(IN_COMMIT_ORDER, { scratch: ports.scratch, memoryBytes });
+    this.#resolved = options.after;
+    if (options.signal.aborted) this.close();
+    else options.signal.addEventListener('abort', this.close);
+  }
+
+  async next(): Promise<FeedBatch> {
+    this.#waitingSinceMs = this.#ports.env.clock.monotonicMs();
+    try {
+      for (;;) {
+        // Pulls from this node's own memtables would otherwise never let the event loop run.
+        await run(this.#work.yieldNow());
+        await this.#recordAnswers();
+        this.#checkOpen();
+        // Pull even while there is a backlog to deliver, so that new changes are fetched before they leave memory.
+        const pauseMs = this.#pull();
+        if (this.#frontier.lowest > this.#resolved) return await this.#release();
+        await this.#wait(pauseMs);
+      }
+    } catch (error) {
+      this.#fail(error as Error);
+      throw this.#error ?? error;
+    } finally {
+      this.#waitingSinceMs = undefined;
+    }
+  }
+
+  stalledAt(): Span | undefined {
+    const now = this.#ports.env.clock.monotonicMs();
+    if (now - (this.#waitingSinceMs ?? now) < STALLED_MS) return undefined;
+    const { pieces, lowest } = this.#frontier;
+    const piece = pieces.find(({ ts }) => ts === lowest);
+    return piece && { start: piece.start, end: piece.end };
+  }
+
+  readonly close = (): void => this.#fail(new KvError('cancelled', 'the feed was closed'));
+
+  #fail(error: Error): void {
+    if (this.#error !== undefined) return;
+    this.#error = error;
+    this.#options.signal.removeEventListener('abort', this.close);
+    for (const { pull } of this.#links.values()) pull?.cancellation.cancel();
+    this.#links.clear();
+    this.#spool.close();
+    this.#wake?.();
+  }
+
+  #checkOpen(): void {
+    if (this.#error !== undefined) throw this.#error;
+  }
+
+  async #release(): Promise<FeedBatch> {
+    const { lowest } = this.#frontier;
+    const end = timestampBytes(lowest + 1) as Key;
+    const { items: changes, nextKey } = await this.#spool.take(end, bulkSizes.feedBatchBytes);
+    this.#checkOpen();
+    for (const change of changes) this.#spooledBytes -= sizeOf(change);
+    // FEED-5: a timestamp is resolved only with its last change, so a consumer never resumes inside a transaction or
+    // between two that are tied.
+    const firstLeft = nextKey === undefined ? lowest + 1 : readTimestamp(nextKey, 0);
+    this.#resolved = (firstLeft - 1) as Timestamp;
+    const last = changes.at(-1);
+    if (last === undefined || last.ts <= this.#resolved)
+      return { changes, resolved: this.#resolved };
+    reached('feed: a transaction continued in the next batch');
+    return { changes, resolved: isBroken('FEED-5') ? last.ts : this.#resolved };
+  }
+
+  /** Waits for an answer, or at most `pauseMs`. */
+  async #wait(pauseMs: number): Promise<void> {
+    for (const { answer } of this.#links.values()) if (answer !== undefined) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.#ports.env.scheduler.after(pauseMs, resolve);
+      this.#wake = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+    this.#wake = undefined;
+  }
+
+  /** Sends the pulls that are due, and returns the time until the next one may be. */
+  #pull(): number {
+    const { env, self, transport } = this.#ports;
+    const now = env.clock.monotonicMs();
+    const nodes = [self, ...transport.peersUp()];
+    const isSearching = this.#frontier.pieces.some(({ node }) => !nodes.includes(node as NodeId));
+    let pauseMs = isSearching ? SEARCH_MS : POLL_MS;
+    for (const node of nodes) {
+      const link = this.#linkTo(node);
+      if (link.answer !== undefined || (link.pull !== undefined && !this.#isOutdated(link.pull)))
+        continue;
+      const leftMs =
+        link.answeredMs + Math.min(link.pauseMs, isSearching ? SEARCH_MS : Infinity) - now;
+      if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
+      else this.#send(node, link, this.#spansFor(node, nodes, now));
+    }
+    return Math.ceil(pauseMs);
+  }
+
+  #linkTo(node: NodeId): Link {
+    let link = this.#links.get(node);
+    if (link === undefined) {
+      link = { pull: undefined, answer: undefined, answeredMs: -Infinity, pauseMs: 0 };
+      this.#links.set(node, link);
+    }
+    return link;
+  }
+
+  /** Whether a held pull must be replaced, because its spans now have to be closed or other spans need a leader. */
+  #isOutdated({ lowest, closeAt, orphanings }: Pull): boolean {
+    if (this.#options.isPrompt !== true) return false;
+    return (closeAt <= lowest && this.#newest > lowest) || orphanings !== this.#frontier.orphanings;
+  }
+
+  #spansFor(to: NodeId, live: readonly NodeId[], now: number): PulledSpan[] {
+    const { pieces, lowest } = this.#frontier;
+    const isFull = this.#spooledBytes >= READ_AHEAD_BYTES;
+    if (isFull && lowest > this.#resolved) return [];
+    const spans: PulledSpan[] = [];
+    for (const { start, end, ts, node, sinceMs } of pieces) {
+      if (isFull && ts > lowest) continue;
+      const isInDoubt = node === undefined || !live.includes(node) || now - sinceMs > DOUBT_MS;
+      if (node === to || isInDoubt) spans.push({ start, end, after: ts, isExpected: node === to });
+    }
+    return spans;
+  }
+
+  #send(node: NodeId, link: Link, spans: readonly PulledSpan[]): void {
+    link.pull?.cancellation.cancel();
+    link.pull = undefined;
+    if (spans.length === 0) return;
+    const { wantsOld = false, isPrompt = false } = this.#options;
+    const closeAt = isPrompt ? this.#newest : TS_ZERO;
+    const lowest = spans.reduce((ts, { after }) => Math.min(ts, after), Infinity) as Timestamp;
+    const cancellation = new Cancellation();
+    const pull = { cancellation, lowest, closeAt, orphanings: this.#frontier.orphanings };
+    link.pull = pull;
+    const body = { spans, wantsOld, mayHold: isPrompt, closeAt };
+    this.#ports.transport.ask(node, MESSAGES.feedPull, body, { cancellation }).then(
+      (answer) => {
+        if (link.pull !== pull) return;
+        link.answer = answer ?? NO_ANSWER;
+        link.answeredMs = this.#ports.env.clock.monotonicMs();
+        const isEager = answer?.hasMore === true || isPrompt;
+        link.pauseMs = answer === undefined ? SEARCH_MS : isEager ? 0 : POLL_MS;
+        this.#wake?.();
+      },
+      (error: unknown) => this.#fail(error as Error),
+    );
+  }
+
+  async #recordAnswers(): Promise<void> {
+    for (const [node, link] of this.#links) {
+      const { answer } = link;
+      if (answer === undefined) continue;
+      link.answer = undefined;
+      link.pull = undefined;
+      await this.#spool.add(this.#newChanges(node, link, answer));
+    }
+  }
+
+  /** Advances the frontier, and returns those changes of the answer that no other answer has brought. */
+  #newChanges(from: NodeId, link: Link, { sections }: FeedAnswer): FeedChange[] {
+    const changes: FeedChange[] = [];
+    let reading: { section: FeedSection; changes: FeedChange[]; at: number } | undefined;
+    const now = this.#ports.env.clock.monotonicMs();
+    const hasRisen = this.#frontier.advance(from, sections, now, (section, end, known) => {
+      if (known < (section.threshold ?? TS_ZERO)) {
+        throw new KvError('too_old', 'changes that the feed needs have been garbage collected');
+      }
+      if (reading?.section !== section) reading = { section, changes: decode(section), at: 0 };
+      for (let change; (change = reading.changes[reading.at]) && change.key < end; reading.at++) {
+        if (change.ts <= known) continue;
+        changes.push(change);
+        this.#spooledBytes += sizeOf(change);
+        this.#newest = maxTimestamp(this.#newest, change.ts);
+      }
+    });
+    if (!hasRisen) link.pauseMs = Math.max(link.pauseMs, RETRY_MS);
+    return changes;
+  }
+}
+
+function sizeOf({ key, value, old }: FeedChange): number {
+  return 2 * key.length + (value?.length ?? 0) + (old?.length ?? 0);
+}
+
+function decode({ changes: bytes }: FeedSection): FeedChange[] {
+  const changes: FeedChange[] = [];
+  if (bytes === undefined) return changes;
+  for (const reader = new ByteReader(bytes); reader.remaining > 0;)
+    changes.push(readChange(reader));
+  return changes;
+}

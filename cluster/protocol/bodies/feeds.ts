@@ -1,0 +1,64 @@
+/** The pulls of change feeds. Leaders keep no subscriptions: each pull says how far its reader has come. */
+import type { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
+import type { Span } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+
+/** The longest time for which a node holds a pull that has nothing to report. */
+export const HOLD_MS = 500;
+
+export interface PulledSpan extends Span {
+  /** The reader has all changes at or below this timestamp. */
+  readonly after: Timestamp;
+  /** True if the reader believes that the receiver leads the span, and therefore asks no other node. */
+  readonly isExpected: boolean;
+}
+
+export interface FeedPull {
+  /** In key order. */
+  readonly spans: readonly PulledSpan[];
+  readonly wantsOld: boolean;
+  /** Whether the receiver should wait up to `HOLD_MS` for something to report. */
+  readonly mayHold: boolean;
+  /** A published timestamp that the receiver should close now (FEED-2), or 0. */
+  readonly closeAt: Timestamp;
+}
+
+/** A part of the pulled spans that the answering node leads. */
+export interface FeedSection extends Span {
+  /** `changes` has everything above the pulled `after` and at or below this timestamp. */
+  readonly resolved: Timestamp;
+  /** The output of `writeChange` for each change, in order of key and timestamp. */
+  readonly changes?: Uint8Array | undefined;
+  /** Set if changes are missing because the GC threshold, which this is, has passed `after`. */
+  readonly threshold?: Timestamp | undefined;
+}
+
+export interface FeedAnswer {
+  /** In key order. */
+  readonly sections: readonly FeedSection[];
+  /** True if a size limit left changes out. */
+  readonly hasMore: boolean;
+}
+
+const HAS_VALUE = 1;
+const HAS_OLD = 2;
+
+export function writeChange(out: ByteWriter, { key, ts, value, old }: FeedChange): void {
+  out.u8((value === undefined ? 0 : HAS_VALUE) | (old === undefined ? 0 : HAS_OLD));
+  out.key(key);
+  out.f64(ts);
+  if (value !== undefined) out.bytes(value);
+  if (old !== undefined) out.bytes(old);
+}
+
+/** The values are views into the reader's bytes. */
+export function readChange(reader: ByteReader): FeedChange {
+  const flags = reader.u8();
+  return {
+    key: reader.key(),
+    ts: reader.f64() as Timestamp,
+    value: (flags & HAS_VALUE) === 0 ? undefined : reader.bytes(),
+    old: (flags & HAS_OLD) === 0 ? undefined : reader.bytes(),
+  };
+}

@@ -1,0 +1,211 @@
+/**
+ * Reads the changes of a span in an interval of timestamps, one bounded page at a time, for change feeds.
+ *
+ * A page normally ends at a key. If its first key alone has too many changes, it ends at a timestamp instead. Recent
+ * changes come from the memtables, whose index skips unchanged keys. Older ones need a scan of the engine.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { isPromise } from '../../../src/base/maybe-promise.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { keyAfter } from '../../../src/base/span.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Engine } from '../../engine/engine.ts';
+import type { Memtable } from '../memtable/memtable.ts';
+import type { MemVersion } from '../memtable/version-rows.ts';
+import {
+  decodeHead,
+  decodeHistoryKey,
+  decodeHistoryValue,
+  headKey,
+  historyAtOrBelow,
+} from '../mvcc-key.ts';
+import type { Mvcc } from '../mvcc.ts';
+import type { ChangePage, ChangeQuery, KeyVersion } from '../mvcc-types.ts';
+import { MergedVersionStream } from './version-stream.ts';
+
+export interface ChangeSources {
+  readonly tables: readonly Memtable[];
+  /** Undefined if the memtables have every version of the interval. */
+  readonly engine: Engine | undefined;
+  readonly get: Mvcc['get'];
+}
+
+type Version = Pick<KeyVersion, 'ts' | 'value'>;
+
+/** The size that a change counts for, apart from its key and values. It bounds the number of changes in a page. */
+const CHANGE_BYTES = 128;
+/** A scan of the engine ends after it has passed this many times the page size, even if it found no change. */
+const SCAN_FACTOR = 2;
+const HISTORY_BATCH = 256;
+
+export async function readChanges(sources: ChangeSources, query: ChangeQuery): Promise<ChangePage> {
+  const { tables, engine } = sources;
+  const page =
+    engine === undefined ? inMemory(tables, query) : await fromEngine(tables, engine, query);
+  return query.wantsOld ? withOldValues(sources, page, query.limitBytes) : page;
+}
+
+function sizeOf({ key, value, old }: KeyVersion): number {
+  return CHANGE_BYTES + key.length + (value?.length ?? 0) + (old?.length ?? 0);
+}
+
+/** Ends a page before the change at `count`, which is at least 1. */
+function cut({ changes, upTo }: ChangePage, count: number): ChangePage {
+  const { key, ts } = must(changes[count]);
+  const first = changes.findIndex((change) => change.key === key);
+  if (first > 0) return { changes: changes.slice(0, first), end: key, upTo };
+  reached('feed: the changes of one key filled a page');
+  return { changes: changes.slice(0, count), end: keyAfter(key), upTo: (ts - 1) as Timestamp };
+}
+
+/** Collects changes in order of key and timestamp, up to the first one that exceeds the size limit. */
+class PageBuilder {
+  readonly #query: ChangeQuery;
+  readonly #changes: KeyVersion[] = [];
+  #bytes = 0;
+  #isOver = false;
+
+  constructor(query: ChangeQuery) {
+    this.#query = query;
+  }
+
+  /** Adds those versions of a key that are in the interval. Returns false if the page is full. */
+  add(key: Key, versions: Version[]): boolean {
+    const { after, upTo, limitBytes } = this.#query;
+    let last = after;
+    for (const version of versions.sort((a, b) => a.ts - b.ts)) {
+      const { ts } = version;
+      // A version can be both in a memtable and in the engine.
+      if (ts <= last || ts > upTo) continue;
+      last = ts;
+      const change = { key, ts, value: version.value, old: undefined };
+      this.#changes.push(change);
+      this.#isOver = this.#bytes >= limitBytes;
+      if (this.#isOver) return false;
+      this.#bytes += sizeOf(change);
+    }
+    return true;
+  }
+
+  /** `end` is the key below which all changes were added. */
+  finish(end: Key): ChangePage {
+    const page = { changes: this.#changes, end, upTo: this.#query.upTo };
+    return this.#isOver ? cut(page, this.#changes.length - 1) : page;
+  }
+}
+
+function inMemory(tables: readonly Memtable[], query: ChangeQuery): ChangePage {
+  const { span, after, limitBytes } = query;
+  const countMax = Math.ceil(limitBytes / CHANGE_BYTES);
+  const keys = tables.flatMap((table) => table.keysNewer(span, after, countMax + 1)).sort();
+  const page = new PageBuilder(query);
+  let last: Key | undefined;
+  let count = 0;
+  for (const key of keys) {
+    if (key === last) continue;
+    if (count++ === countMax) return page.finish(key);
+    last = key;
+    if (!page.add(key, versionsIn(tables, key, after))) break;
+  }
+  return page.finish(span.end);
+}
+
+function versionsIn(tables: readonly Memtable[], key: Key, after: Timestamp): Version[] {
+  const versions: Version[] = [];
+  for (const table of tables) {
+    let at: MemVersion | undefined = table.newest(key);
+    for (; at !== undefined && at.ts > after; at = at.older) versions.push(at);
+  }
+  return versions;
+}
+
+async function fromEngine(
+  tables: readonly Memtable[],
+  engine: Engine,
+  query: ChangeQuery,
+): Promise<ChangePage> {
+  reached('feed: read changes from disk');
+  // `oldestOf` must see the engine as it was when the memtables were chosen.
+  const snapshot = engine.snapshot();
+  const stream = new MergedVersionStream(tables, engine, query.span, -1);
+  try {
+    const page = new PageBuilder(query);
+    let versions: Version[] = [];
+    let first: Key | undefined;
+    let key: Key | undefined;
+    let bytes = 0;
+    for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
+      for (const version of batch) {
+        if (key !== undefined && version.key !== key) {
+          if (!page.add(key, versions)) return page.finish(version.key);
+          versions = [];
+        }
+        key = version.key;
+        first ??= key;
+        if (bytes >= query.limitBytes * SCAN_FACTOR) {
+          if (key !== first) return page.finish(key);
+          page.add(key, await oldestOf(tables, { engine, snapshot }, key, query));
+          return page.finish(keyAfter(key));
+        }
+        bytes += CHANGE_BYTES + key.length + (version.value?.length ?? 0);
+        if (version.ts > query.after) versions.push(version);
+      }
+    }
+    if (key !== undefined) page.add(key, versions);
+    return page.finish(query.span.end);
+  } finally {
+    await stream.close();
+    await snapshot.close();
+  }
+}
+
+/**
+ * Returns the versions of a key with a long history. If they exceed a page, the oldest ones are complete up to the
+ * first that does not fit. The stream of versions would have to read all newer ones to get there.
+ */
+async function oldestOf(
+  tables: readonly Memtable[],
+  { engine, snapshot }: { engine: Engine; snapshot: ReturnType<Engine['snapshot']> },
+  key: Key,
+  { after, upTo, limitBytes }: ChangeQuery,
+): Promise<Version[]> {
+  const versions = versionsIn(tables, key, after);
+  const heads = engine.iterate(headKey(key), headKey(keyAfter(key)), { snapshot, limit: 1 });
+  const [start, end] = [historyAtOrBelow(key, upTo).start, historyAtOrBelow(key, after).start];
+  const history = engine.iterate(start, end, { snapshot, reverse: true });
+  try {
+    for (const [, head] of await heads.nextBatch(1)) versions.push(decodeHead(head));
+    for (let bytes = 0; ;) {
+      const entries = await history.nextBatch(HISTORY_BATCH);
+      if (entries.length === 0) return versions;
+      for (const [engineKey, stored] of entries) {
+        const value = decodeHistoryValue(stored);
+        versions.push({ ts: decodeHistoryKey(engineKey).ts, value });
+        if (bytes >= limitBytes) return versions;
+        bytes += sizeOf({ key, ts: after, value, old: undefined });
+      }
+    }
+  } finally {
+    await heads.close();
+    await history.close();
+  }
+}
+
+async function withOldValues(
+  { get }: ChangeSources,
+  page: ChangePage,
+  limitBytes: number,
+): Promise<ChangePage> {
+  let before: KeyVersion | undefined;
+  let bytes = 0;
+  for (const [count, change] of page.changes.entries()) {
+    if (bytes >= limitBytes) return cut(page, count);
+    const old =
+      before?.key === change.key ? before.value : get(change.key, (change.ts - 1) as Timestamp);
+    change.old = isPromise(old) ? await old : old;
+    bytes += sizeOf(change);
+    before = change;
+  }
+  return page;
+}
