@@ -361,6 +361,41 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
       await wants.release();
     });
 
+    it.each([false, true])(
+      'feeds the commits of a span in order (prompt: %s)',
+      async (isPrompt) => {
+        const kv = await make();
+        const before = begin(kv);
+        await before.put(k('b'), bytes('0'), NONE);
+        const after = await before.commit();
+        const abort = new AbortController();
+        const spans = [{ start: k('a'), end: k('d') }];
+        const feed = kv.feed({ spans, after, wantsOld: true, isPrompt, signal: abort.signal });
+        await put(kv, ['c', '1'], ['b', '1'], ['a', '1'], ['outside', '1']);
+        const txn = begin(kv);
+        await txn.delete(k('a'), NONE);
+        const last = await txn.commit();
+
+        const seen: string[] = [];
+        for (let resolved = after; resolved < last;) {
+          const batch = await feed.next();
+          for (const { key, ts, value, old } of batch.changes) {
+            expect(ts).toBeGreaterThan(resolved);
+            seen.push(`${ts === last ? 2 : 1} ${key.at(-1)}: ${text(old)} to ${text(value)}`);
+          }
+          ({ resolved } = batch);
+        }
+        expect(seen).toEqual([
+          '1 a: undefined to 1',
+          '1 b: 0 to 1',
+          '1 c: undefined to 1',
+          '2 a: 1 to undefined',
+        ]);
+        abort.abort();
+        await expect(feed.next()).rejects.toMatchObject({ code: 'cancelled' });
+      },
+    );
+
     it('bounds a transaction', async () => {
       const txn = begin(await make(), 10);
       const write = async (): Promise<void> => txn.put(k('a'), bytes('0123456789'), NONE);

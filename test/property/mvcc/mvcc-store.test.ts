@@ -57,6 +57,7 @@ type Command =
   | { kind: 'read'; key: number; ts: number }
   | { kind: 'scan'; from: number; to: number; ts: number; reverse: boolean; limit: number }
   | { kind: 'newer'; from: number; to: number; ts: number }
+  | { kind: 'changes'; lag: number; skip: number; limit: number; wantsOld: boolean }
   | { kind: 'dump' };
 
 const keyIndex = fc.nat(KEYS.length - 1);
@@ -114,6 +115,16 @@ const command: fc.Arbitrary<Command> = fc.oneof(
       from: fc.nat(KEYS.length),
       to: fc.nat(KEYS.length),
       ts: moment,
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constant('changes' as const),
+      lag: fc.nat(80),
+      skip: fc.nat(10),
+      limit: fc.integer({ min: 1, max: 600 }),
+      wantsOld: fc.boolean(),
     }),
   },
   { weight: 1, arbitrary: fc.constant({ kind: 'dump' as const }) },
@@ -279,6 +290,9 @@ async function run(bench: Bench, step: Command): Promise<void> {
       }
       return;
     }
+    case 'changes':
+      await checkChanges(bench, step);
+      return;
     case 'dump':
       expect(await dump(store, ALL)).toEqual(model.dump(ALL));
   }
@@ -318,6 +332,39 @@ async function checkScan(
       : { start: batch.resume, end: span.end };
   }
   expect(rows.map(({ key, value }) => ({ key, value: text(value) }))).toEqual(expected);
+}
+
+/** Reads all pages of the changes in an interval. Keys with a backfill are left out, as feeds leave out fences. */
+async function checkChanges(
+  bench: Bench,
+  { lag, skip, limit, wantsOld }: Extract<Command, { kind: 'changes' }>,
+): Promise<void> {
+  const { store, model, log, now } = bench;
+  const from = bench.readable(now - lag);
+  const upTo = Math.max(from, now - skip) as Timestamp;
+  const backfilled = log.flatMap(({ isHistorical, writes }) => (isHistorical ? writes : []));
+  const isRow = ({ key }: { key: Key }): boolean => !backfilled.some((each) => each.key === key);
+  const read = async (span: Span, after: Timestamp): Promise<unknown[]> => {
+    if (span.start >= span.end || after >= upTo) return [];
+    const page = await store.changes({ span, after, upTo, wantsOld, limitBytes: limit });
+    expect(page.changes.length).toBeLessThanOrEqual(Math.ceil(limit / 128));
+    return [
+      ...page.changes
+        .filter(isRow)
+        .map(({ key, ts, value, old }) => [key, ts, text(value), text(old)]),
+      ...(await read({ start: span.start, end: page.end }, page.upTo)),
+      ...(await read({ start: page.end, end: span.end }, after)),
+    ];
+  };
+  const expected = model
+    .dump(ALL)
+    .filter((version) => isRow(version) && version.ts > from && version.ts <= upTo)
+    .sort((a, b) => (a.key === b.key ? a.ts - b.ts : a.key < b.key ? -1 : 1))
+    .map(({ key, ts, value }) => {
+      const old = wantsOld ? model.at(key, (ts - 1) as Timestamp)?.value : undefined;
+      return [key, ts, value, old];
+    });
+  expect(await read(ALL, from)).toEqual(expected);
 }
 
 async function packedRows(

@@ -1,0 +1,53 @@
+/** Compares `SortedSpool` with a sorted array, with so little memory that runs are spilled and merged. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { MemoryScratch } from '../../src/app/sim/memory-scratch.ts';
+import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
+import { KEY_MAX, type Key } from '../../src/base/span.ts';
+
+const KEYS: SpoolFormat<Key> = {
+  keyOf: (key) => key,
+  sizeOf: (key) => key.length,
+  write: (out, key) => out.key(key),
+  read: (reader) => reader.key(),
+};
+const key = fc.nat(999).map((n) => String(n) as Key);
+
+it('returns its items in order, between additions too, and closes its files', async () => {
+  const step = fc.oneof(
+    { weight: 9, arbitrary: fc.array(key, { maxLength: 8 }) },
+    { weight: 1, arbitrary: fc.record({ end: key, limit: fc.integer({ min: 1, max: 2000 }) }) },
+  );
+  const steps = fc.array(step, { maxLength: 120, size: 'max' });
+  await fc.assert(
+    fc.asyncProperty(steps, async (all) => {
+      const scratch = new MemoryScratch();
+      const spool = new SortedSpool(KEYS, { scratch, memoryBytes: 700 });
+      const model: Key[] = [];
+      for (const each of [...all, { end: KEY_MAX, limit: Infinity }]) {
+        if (Array.isArray(each)) {
+          await spool.add(each);
+          model.push(...each);
+          continue;
+        }
+        const due = model.sort().filter((item) => item < each.end);
+        const { items, nextKey } = await spool.take(each.end, each.limit);
+        expect(items).toEqual(model.splice(0, items.length));
+        expect(nextKey).toBe(due[items.length]);
+        expect(items.length > 0).toBe(due.length > 0);
+      }
+      expect(spool.isEmpty).toBe(true);
+      expect(scratch.openCount).toBe(0);
+    }),
+    { numRuns: 60 },
+  );
+});
+
+it('keeps few files open however much it holds', async () => {
+  const scratch = new MemoryScratch();
+  const spool = new SortedSpool(KEYS, { scratch, memoryBytes: 1 });
+  for (let n = 0; n < 2000; n++) await spool.add([String(n) as Key]);
+  expect(scratch.openCount).toBeLessThan(64);
+  spool.close();
+  expect(scratch.openCount).toBe(0);
+});
