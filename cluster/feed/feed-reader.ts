@@ -20,7 +20,7 @@ import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { run } from '../../src/base/steps.ts';
-import { maxTimestamp, TS_ZERO, type Timestamp } from '../../src/base/timestamp.ts';
+import { maxTimestamp, minTimestamp, TS_ZERO, type Timestamp } from '../../src/base/timestamp.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
 import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { readChange, writeChange } from '../protocol/bodies/feeds.ts';
@@ -37,9 +37,10 @@ export interface FeedReaderPorts {
 
 interface Pull {
   readonly cancellation: Cancellation;
-  /** The lowest timestamp of the pulled spans, the timestamp to close, and `Frontier.orphanings` at the time. */
+  /** The lowest timestamp of the spans that the node is expected to lead, or else of all pulled spans. */
   readonly lowest: Timestamp;
   readonly closeAt: Timestamp;
+  /** `Frontier.orphanings` when the pull was sent. */
   readonly orphanings: number;
 }
 
@@ -228,7 +229,10 @@ export class FeedReader implements KvFeed {
     if (spans.length === 0) return;
     const { wantsOld = false, isPrompt = false } = this.#options;
     const closeAt = isPrompt ? this.#newest : TS_ZERO;
-    const lowest = spans.reduce((ts, { after }) => Math.min(ts, after), Infinity) as Timestamp;
+    const expected = spans.filter(({ isExpected }) => isExpected);
+    const lowest = (expected.length > 0 ? expected : spans)
+      .map(({ after }) => after)
+      .reduce(minTimestamp);
     const cancellation = new Cancellation();
     const pull = { cancellation, lowest, closeAt, orphanings: this.#frontier.orphanings };
     link.pull = pull;
