@@ -4,9 +4,12 @@
  * 40001.
  */
 import { ScratchError } from '../../src/base/scratch.ts';
+import type { BackupErrorCode } from '../../src/base/kv/backups.ts';
+import { BackupError } from '../../src/base/kv/backups.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { SqlError, serializationFailure } from './sql-error.ts';
+import type { SqlState } from './sqlstate.ts';
 import { SQLSTATE } from './sqlstate.ts';
 
 /**
@@ -16,6 +19,7 @@ import { SQLSTATE } from './sqlstate.ts';
 export function fromKv(error: unknown): unknown {
   if (error instanceof KvError) return sqlErrorOf(error);
   if (error instanceof MembershipError) return membershipError(error);
+  if (error instanceof BackupError) return backupError(error);
   if (error instanceof ScratchError) return scratchFileError(error);
   return isTextTooLong(error)
     ? new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'requested length too large', { cause: error })
@@ -26,6 +30,24 @@ function membershipError({ code, message, hint }: MembershipError): SqlError {
   const state =
     code === 'no_such_node' ? SQLSTATE.UNDEFINED_OBJECT : SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE;
   return new SqlError(state, message, { hint });
+}
+
+const BACKUP_STATES: Readonly<Record<BackupErrorCode, SqlState>> = {
+  bad_location: SQLSTATE.INVALID_PARAMETER_VALUE,
+  not_configured: SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
+  no_backup: SQLSTATE.UNDEFINED_FILE,
+  not_covered: SQLSTATE.INVALID_PARAMETER_VALUE,
+  damaged: SQLSTATE.DATA_CORRUPTED,
+  newer_format: SQLSTATE.FEATURE_NOT_SUPPORTED,
+  wrong_key: SQLSTATE.INVALID_PARAMETER_VALUE,
+  in_use: SQLSTATE.OBJECT_IN_USE,
+  store_full: SQLSTATE.DISK_FULL,
+  store_denied: SQLSTATE.INSUFFICIENT_PRIVILEGE,
+  store_unavailable: SQLSTATE.IO_ERROR,
+};
+
+function backupError(error: BackupError): SqlError {
+  return new SqlError(BACKUP_STATES[error.code], error.message, { hint: error.hint, cause: error });
 }
 
 function scratchFileError(error: ScratchError): SqlError {

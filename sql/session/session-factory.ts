@@ -6,6 +6,7 @@ import { cancellationOf } from '../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
+import type { Backups } from '../../src/base/kv/backups.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from './activity/backend-signals.ts';
@@ -74,6 +75,8 @@ export interface SessionFactoryOptions {
   readonly clientRules?: ClientRules;
   /** Spill files for data that does not fit in memory. Without them, such statements fail. */
   readonly scratch?: ScratchFiles;
+  /** The node's backup service. Without it, the statements for backups and restores fail. */
+  readonly backups?: Backups | undefined;
   /** Runs calls that would block the event loop. Without it, they are computed inline. */
   readonly callRunner?: CallRunner;
   /** The memory limit for all statements and sessions together. Without it, only `work_mem` bounds them. */
@@ -100,6 +103,7 @@ export class SqlSessionFactory implements SessionFactory {
       planner: options.planner,
       clientRules: options.clientRules,
       scratch: options.scratch,
+      backups: options.backups,
       callRunner: options.callRunner,
       memory,
       cacheMemory,

@@ -1,5 +1,6 @@
 /** The state that the sessions of a node share. */
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { Backups } from '../../../src/base/kv/backups.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { ObjectIds } from '../../ddl/object-ids.ts';
@@ -65,6 +66,7 @@ export interface SharedState {
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;
   readonly scratch: ScratchFiles | undefined;
+  readonly backups: Backups | undefined;
   readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
   readonly runQueue: RunQueue;

@@ -109,9 +109,9 @@ export function requireCheckpointPrivilege(ctx: PrivilegeContext): void {
   throw notSuperuser('or have privileges of pg_checkpoint to do CHECKPOINT');
 }
 
-/** Requires a superuser for commands on ranges and nodes, which have no matching privilege in PostgreSQL. */
-export function requireSuperuser(ctx: PrivilegeContext): void {
-  if (nonSuperuserPrivileges(ctx) !== undefined) throw notSuperuser('to move ranges');
+/** Requires a superuser for commands on ranges, nodes and backups, which have no matching privilege in PostgreSQL. */
+export function requireSuperuser(ctx: PrivilegeContext, why = 'to move ranges'): void {
+  if (nonSuperuserPrivileges(ctx) !== undefined) throw notSuperuser(why);
 }
 
 function notSuperuser(why: string): SqlError {
