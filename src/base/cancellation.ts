@@ -47,3 +47,13 @@ export function cancellationOf(signal: AbortSignal): Cancellation {
   else signal.addEventListener('abort', () => cancellation.cancel(), { once: true });
   return cancellation;
 }
+
+/** Settles as `work` does, but rejects with the signal's reason as soon as it is aborted. The work continues. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) onAbort();
+    else signal.addEventListener('abort', onAbort, { once: true });
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
+  });
+}

@@ -39,11 +39,24 @@ export interface NodeConfig {
   readonly settings: NodeSettings;
 }
 
+/** Where a node may keep backups. All paths are absolute. Secrets stay in their files, and are never saved here. */
+export interface BackupSettings {
+  readonly backupDir?: string | undefined;
+  /** An origin, such as `https://s3.example.com:9000`. */
+  readonly backupS3Endpoint?: string | undefined;
+  readonly backupS3Region?: string | undefined;
+  readonly backupS3Credentials?: string | undefined;
+  readonly backupS3Ca?: string | undefined;
+  readonly backupKeys?: readonly { readonly name: string; readonly file: string }[] | undefined;
+}
+
+export const DEFAULT_S3_REGION = 'us-east-1';
+
 /**
  * A node's tunable settings. Only the total memory budget is saved: the `MemoryShares` are derived from it at every
  * start.
  */
-export interface NodeSettings extends MemoryShares {
+export interface NodeSettings extends MemoryShares, BackupSettings {
   /**
    * The budget set by `--memory`. If undefined, `containerBytes` applies, or else the default budget with V8's own heap
    * limit.

@@ -3,6 +3,7 @@
  * directories and buckets. It outlives the nodes, and several clusters can share it.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { untilAborted } from '../../base/cancellation.ts';
 import type { Scheduler } from '../../base/env/env.ts';
 import type { BackupPorts, ObjectStore, StoredObject } from '../../base/env/object-store.ts';
 import {
@@ -150,12 +151,4 @@ function totalBytes(objects: ReadonlyMap<string, Buffer>): number {
   let total = 0;
   for (const { length } of objects.values()) total += length;
   return total;
-}
-
-function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error);
-    signal.addEventListener('abort', onAbort, { once: true });
-    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
-  });
 }

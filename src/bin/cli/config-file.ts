@@ -12,6 +12,8 @@ interface FileArguments {
 }
 
 const FLAG = '--config';
+/** The flags that need one line for each value. */
+const REPEATABLE = ['backup-key'];
 
 /** Replaces `--config FILE` with the file's flags. They come first, so that the other arguments override them. */
 export function readConfigFile(args: readonly string[]): FileArguments {
@@ -31,11 +33,12 @@ export function parseConfigFile(text: string, file: string): FileArguments {
     const setting = line.replace(/(^|\s)#.*$/, '').trim();
     if (setting === '') continue;
     const place = `${file}, line ${i + 1}`;
-    const [, name, value] = /^(?:--)?([a-z][a-z-]*)\s*=\s*(.+)$/.exec(setting) ?? [];
+    const [, name, value] = /^(?:--)?([a-z][a-z0-9-]*)\s*=\s*(.+)$/.exec(setting) ?? [];
     if (name === undefined || value === undefined) {
       throw new ConfigError(`${place}: "${setting}" is not NAME = VALUE, such as sql-port = 7432`);
     }
-    if (places.has(name)) throw new ConfigError(`${place}: ${name} is set more than once`);
+    if (places.has(name) && !REPEATABLE.includes(name))
+      throw new ConfigError(`${place}: ${name} is set more than once`);
     places.set(name, place);
     args.push(`--${name}=${value}`);
   }

@@ -19,6 +19,8 @@ import {
   RAFT_BATCH_MAX,
   RAFT_PIPELINE_MAX,
 } from '../../app/node/config.ts';
+import type { BackupStoreValues } from './backup-flags.ts';
+import { BACKUP_STORE_FLAGS, backupSettingsOf } from './backup-flags.ts';
 import type { Flags } from './definition.ts';
 
 const onOff = (isOn: boolean): string => (isOn ? 'on' : 'off');
@@ -102,6 +104,7 @@ export const SETTING_FLAGS = {
       'leader applies, so give all nodes the same value.',
     shownDefault: inSeconds(DEFAULT_SETTINGS.deadAfterMs),
   },
+  ...BACKUP_STORE_FLAGS,
   'raft-batch': {
     value: 'on|off|n',
     description:
@@ -127,8 +130,10 @@ export const SETTING_FLAGS = {
 
 const RANGE_BYTES_MIN = 1 << 20;
 
-type SettingFlag = keyof typeof SETTING_FLAGS;
-export type SettingValues = { readonly [flag in SettingFlag]?: string | undefined };
+type SettingFlag = Exclude<keyof typeof SETTING_FLAGS, keyof BackupStoreValues>;
+export type SettingValues = BackupStoreValues & {
+  readonly [flag in SettingFlag]?: string | undefined;
+};
 
 /** Converts flag values to settings. Throws `ConfigError` for an invalid value. */
 export function settingsOf(values: SettingValues): Partial<NodeSettings> {
@@ -160,6 +165,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...certsOf(values),
     ...localityOf(values),
     ...placementOf(values),
+    ...backupSettingsOf(values),
   };
 }
 

@@ -1,15 +1,22 @@
 /** `quorate demo`: a whole cluster of real node processes on this machine, with defaults for everything. */
 import path from 'node:path';
 import { formatMembers } from '../../app/node/members.ts';
-import { MEMBERS_CHANGED, currentMembershipIn } from '../../app/host/directory/host-nodes.ts';
+import {
+  MEMBERS_CHANGED,
+  currentMembershipIn,
+  knownNodes,
+} from '../../app/host/directory/host-nodes.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts';
+import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
 import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
 import { RESTART_AFTER_MAX_S } from '../cli/defaults.ts';
 import type { DemoFlags } from '../cli/server-commands.ts';
 
-export function runDemo(flags: DemoFlags): Promise<number> {
-  return runHost(hostOptionsOf(flags));
+export async function runDemo(flags: DemoFlags): Promise<number> {
+  const options = hostOptionsOf(flags);
+  await checkBackupSettings(settingsOf(flags), knownNodes(options.dataDir)[0]?.settings);
+  return runHost(options);
 }
 
 function hostOptionsOf(values: DemoFlags): HostOptions {

@@ -27,6 +27,7 @@ import {
 import { parseAddresses } from '../../app/host/join/join.ts';
 import { readRules } from '../../app/host/process/client-rules.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts';
+import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
 import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
 import type { StartFlags } from '../cli/server-commands.ts';
@@ -39,6 +40,7 @@ const PORT_MAX = 65535;
 
 export async function runStartHost(values: StartFlags): Promise<number> {
   checkFlags(values);
+  await checkBackupSettings(settingsOf(values), knownNodes(path.resolve(values.data))[0]?.settings);
   if (values.join !== undefined) await joinAll(values, values.join);
   return runHost(hostOptionsOf(values));
 }

@@ -30,6 +30,7 @@ import {
   recoveryFileOf,
   saveConfig,
 } from '../../app/host/directory/node-file.ts';
+import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import { runStartHost } from './start-host.ts';
 import { settingsOf } from '../cli/setting-flags.ts';
 import { withContainerBudget } from '../../app/host/process/container-memory.ts';
@@ -83,6 +84,7 @@ async function configure(
   if (known === undefined && knownNodes(dir).length > 0) {
     throw new ConfigError(`${dir} contains several nodes: start them with --nodes-per-host`);
   }
+  await checkBackupSettings(stated, known?.settings);
   const settings = { ...(known?.settings ?? DEFAULT_SETTINGS), ...stated };
   const sqlPort = portOf(values, 'sql-port') ?? known?.sqlPort ?? 7432;
   const httpPort = portOf(values, 'http-port') ?? known?.httpPort ?? 7480;

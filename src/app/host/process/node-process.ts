@@ -76,6 +76,7 @@ import { NodeJoinHandler } from '../join/join-handler.ts';
 import { finishRecovery } from '../recovery/after-recovery.ts';
 import { damageIn, rebuildAdvice } from '../recovery/rebuild.ts';
 import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
+import { NodeBackupPorts } from '../stores/node-backup-ports.ts';
 import { CallPool } from '../workers/call-pool.ts';
 import { readRules, writtenRules } from './client-rules.ts';
 import { consoleFile } from './console-files.ts';
@@ -288,6 +289,9 @@ async function openNode(
   const tcp = new TcpNetwork(network, log);
   const disk = new NodeDisk(path.join(dir, 'raft'));
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
+  // The default of a demo is not saved, so that its directory can be moved or copied.
+  const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');
+  const { backupDir = demoBackupDir } = config.settings;
   const ports: NodePorts = {
     env,
     network: faulty?.network(tcp) ?? tcp,
@@ -296,6 +300,7 @@ async function openNode(
     disk: faulty?.disk(disk) ?? disk,
     engine,
     scratch,
+    backup: new NodeBackupPorts({ ...config.settings, backupDir }, dir),
     usage: () => {
       const used = usage();
       const repairs = { repairsLastDay: repair.countToday } satisfies DescribedCounters;

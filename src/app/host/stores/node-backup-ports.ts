@@ -1,0 +1,109 @@
+/** The `BackupPorts` of a real node. Creating them does no I/O. */
+import { promisify } from 'node:util';
+import zlib from 'node:zlib';
+import type { BackupPorts, ObjectStore } from '../../../base/env/object-store.ts';
+import { parseBackupLocation, unknownKeyError } from '../../../base/kv/backup-location.ts';
+import type { BackupErrorCode } from '../../../base/kv/backups.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
+import type { BackupSettings } from '../../node/config.ts';
+import { DEFAULT_S3_REGION } from '../../node/config.ts';
+import { BackupDirectory } from './backup-directory.ts';
+import { DirectoryStore } from './directory-store.ts';
+import { FileQueue } from './file-queue.ts';
+import type { S3Timeouts } from './s3-client.ts';
+import { S3Client } from './s3-client.ts';
+import { S3Store } from './s3-store.ts';
+import { parseCertificates, parseCredentials, parseKey, readSecretFile } from './secret-files.ts';
+import { Slots } from './slots.ts';
+
+/** With the one thread of the directory's queue, this leaves one of the pool's four for the Raft log and LevelDB. */
+const COMPRESSION_THREADS = 2;
+/** zlib returns to the event loop for each chunk of output, so a chunk should hold a whole block. */
+const CHUNK_BYTES_MAX = 4 << 20;
+
+export class NodeBackupPorts implements BackupPorts {
+  readonly #settings: BackupSettings;
+  readonly #dataDir: string;
+  readonly #timeouts: S3Timeouts | undefined;
+  readonly #directoryQueue: FileQueue;
+  /** A stalled backup directory must not block the keys and credentials for S3. */
+  readonly #secretsQueue = new FileQueue();
+  readonly #compression = new Slots(COMPRESSION_THREADS);
+  #s3: S3Client | undefined;
+
+  /** `timeouts` replaces the usual ones, for the directory as well. */
+  constructor(settings: BackupSettings, dataDir: string, timeouts?: S3Timeouts) {
+    this.#settings = settings;
+    this.#dataDir = dataDir;
+    this.#timeouts = timeouts;
+    this.#directoryQueue = new FileQueue(timeouts?.idleMs);
+  }
+
+  open(text: string): ObjectStore {
+    const location = parseBackupLocation(text);
+    const required = (value: string | undefined, flag: string): string => {
+      if (value !== undefined) return value;
+      throw new BackupError(
+        'not_configured',
+        `cannot use "${location.canonical}": the node was started without ${flag}`,
+        `Start every node with ${flag}.`,
+      );
+    };
+    const { backupDir, backupS3Endpoint, backupS3Region, backupS3Credentials } = this.#settings;
+    if (location.kind === 'file') {
+      const directory = new BackupDirectory(required(backupDir, '--backup-dir'), this.#dataDir);
+      return new DirectoryStore(location, directory, this.#directoryQueue);
+    }
+    const endpoint = required(backupS3Endpoint, '--backup-s3-endpoint');
+    const credentials = required(backupS3Credentials, '--backup-s3-credentials');
+    const { backupS3Ca: ca } = this.#settings;
+    this.#s3 ??= new S3Client({
+      endpoint,
+      region: backupS3Region ?? DEFAULT_S3_REGION,
+      timeouts: this.#timeouts,
+      secrets: async () => ({
+        credentials: await this.#read('--backup-s3-credentials', credentials, parseCredentials),
+        ca: ca === undefined ? ca : await this.#read('--backup-s3-ca', ca, parseCertificates),
+      }),
+    });
+    return new S3Store(location, this.#s3);
+  }
+
+  async key(name: string): Promise<Uint8Array> {
+    const file = this.#settings.backupKeys?.find((key) => key.name === name)?.file;
+    if (file === undefined) throw unknownKeyError(name);
+    return this.#read(`--backup-key ${name}`, file, parseKey, 'wrong_key');
+  }
+
+  async #read<T>(
+    flag: string,
+    file: string,
+    parse: (content: Buffer) => T,
+    code: BackupErrorCode = 'store_denied',
+  ): Promise<T> {
+    try {
+      return parse(await this.#secretsQueue.call((steps) => steps.run(() => readSecretFile(file))));
+    } catch (error) {
+      const hint = 'Repair the file on every node. The nodes reread it without a restart.';
+      throw new BackupError(code, `${flag}: ${(error as Error).message}`, hint);
+    }
+  }
+
+  async deflate(bytes: Uint8Array): Promise<Buffer> {
+    const options = { level: zlib.constants.Z_BEST_SPEED, chunkSize: chunkFor(bytes.length) };
+    const packed = await this.#compression.run(() => promisify(zlib.deflateRaw)(bytes, options));
+    // The result is a view of the much larger chunk, which the caller would keep in memory.
+    return Buffer.from(packed);
+  }
+
+  async inflate(bytes: Uint8Array, sizeBytes: number): Promise<Buffer> {
+    const options = { maxOutputLength: Math.max(1, sizeBytes), chunkSize: chunkFor(sizeBytes) };
+    const plain = await this.#compression.run(() => promisify(zlib.inflateRaw)(bytes, options));
+    if (plain.length !== sizeBytes) throw new Error('unexpected size after decompression');
+    return plain;
+  }
+}
+
+function chunkFor(sizeBytes: number): number {
+  return Math.min(CHUNK_BYTES_MAX, sizeBytes + 1024);
+}
