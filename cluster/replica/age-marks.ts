@@ -13,7 +13,7 @@ interface Mark {
 /** Number of marks recorded per `ageMs`, which sets the resolution. */
 const MARKS = 60;
 
-class AgeMarks {
+export class AgeMarks {
   readonly #ageMs: number;
   /** Marks younger than `ageMs`, oldest first. */
   readonly #marks: Mark[] = [];

@@ -91,6 +91,8 @@ export interface ReplicaHost {
    * `snapshot-floor.ts`).
    */
   snapshotFloor(): Timestamp | undefined;
+  /** Returns the highest GC threshold that the protections allow (see `protection-follower.ts`). */
+  protectedFrom(): Timestamp;
   /**
    * Whether the disk of one of the range's replicas is nearly full. History is then kept only for open transactions.
    */
@@ -514,7 +516,12 @@ export class Replica {
     return isDue && !leader.hasProposed('collect') && this.#proposeThreshold(leader, target);
   }
 
+  /** FEED-6: protections take precedence over every other rule, including the retention limit. */
   #thresholdAllowed(): Timestamp {
+    return minTimestamp(this.#thresholdUnprotected(), this.host.protectedFrom());
+  }
+
+  #thresholdUnprotected(): Timestamp {
     const byAge = this.host.ages.retention.aged;
     const floor = this.host.snapshotFloor();
     if (floor === undefined) return byAge;

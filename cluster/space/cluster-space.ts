@@ -3,16 +3,22 @@
  * Nodes of older versions do not answer these calls, so drop records are kept until those nodes are upgraded.
  */
 import type { NodeId } from '../../src/base/ids.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import type { Span } from '../../src/base/span.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { PROTECTIONS_SPAN } from '../../src/base/kv/protection-rows.ts';
 import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../src/base/kv/space-admin.ts';
 import { DroppedSpans } from './dropped-spans.ts';
 import type { ReclaimerPorts } from './space-reclaimer.ts';
 import { SpaceReclaimer } from './space-reclaimer.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
+import { ProtectionFollower, type FollowerPorts } from './protections/protection-follower.ts';
+import { ProtectionMonitor } from './protections/protection-monitor.ts';
 
 export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
+  readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'now'>;
+  readonly feedRetentionMs: number;
   readonly self: NodeId;
   readonly transport: Transport;
   readonly peers: () => readonly NodeId[];
@@ -20,9 +26,13 @@ export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
 
 /** Time allowed for new GC thresholds to be committed, and applied at the followers. */
 const APPLY_MS = 400;
+/** How long VACUUM waits for the current protections. After that it frees what the known ones allow. */
+const CATCH_UP_MS = 1000;
 
 export class ClusterSpace implements SpaceAdmin {
   readonly reclaimer: SpaceReclaimer;
+  readonly follower: ProtectionFollower;
+  readonly monitor: ProtectionMonitor;
   readonly #ports: SpacePorts;
 
   constructor(ports: SpacePorts) {
@@ -30,10 +40,20 @@ export class ClusterSpace implements SpaceAdmin {
     const dropped = new DroppedSpans(store, mvcc);
     this.#ports = ports;
     this.reclaimer = new SpaceReclaimer({ ...ports, dropped });
+    this.follower = new ProtectionFollower(ports);
+    this.monitor = new ProtectionMonitor({
+      env: ports.env,
+      retentionMs: ports.feedRetentionMs,
+      follower: this.follower,
+      protections: ports.kv.protections,
+      now: () => ports.kv.now(),
+      leadsRows: () => store.groupAt(PROTECTIONS_SPAN.start)?.raft.isLeader === true,
+      isDiskNearlyFull: () => ports.disk.isNearlyFull,
+      hasGarbageAbove: (ts) => this.reclaimer.hasGarbageAbove(ts),
+      onFatal: ports.onFatal,
+    });
     transport.register(MESSAGES.spacePurge, (spans) => dropped.request(spans));
-    transport.register(MESSAGES.spaceRaise, () =>
-      [...store.groups()].map(({ replica }) => replica.raiseThresholdNow()).includes(true),
-    );
+    transport.register(MESSAGES.spaceRaise, () => this.#raiseThresholds());
     transport.register(MESSAGES.spaceVacuum, (spans) =>
       this.reclaimer.vacuum(spans ?? undefined).then(() => true as const),
     );
@@ -69,6 +89,13 @@ export class ClusterSpace implements SpaceAdmin {
     const raised = await transport.askAll(this.#nodes(), MESSAGES.spaceRaise, null);
     if (raised.includes(true)) await env.scheduler.sleep(APPLY_MS);
     await transport.askAll(this.#nodes(), MESSAGES.spaceVacuum, spans ?? null);
+  }
+
+  /** Returns true if a range that this node leads has proposed a higher GC threshold. */
+  async #raiseThresholds(): Promise<boolean> {
+    const { env, store } = this.#ports;
+    await Promise.race([this.follower.catchUp(), env.scheduler.sleep(CATCH_UP_MS)]);
+    return [...store.groups()].map(({ replica }) => replica.raiseThresholdNow()).includes(true);
   }
 
   #nodes(): NodeId[] {

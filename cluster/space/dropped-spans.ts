@@ -8,6 +8,7 @@
 import type { Key, Span } from '../../src/base/span.ts';
 import { intersectSpans, keyAfter } from '../../src/base/span.ts';
 import type { DroppedSpan } from '../../src/base/kv/space-admin.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
@@ -45,6 +46,13 @@ export class DroppedSpans {
       for (const { replica } of this.#store.groupsIn(dropped)) replica.raiseThresholdTo(dropped.ts);
       return dropped.purgedFrom === this.#replicasOf(dropped);
     });
+  }
+
+  /** Returns whether this node still stores a span that was dropped after `ts`. */
+  hasAnyAfter(ts: Timestamp): boolean {
+    return [...this.#spans.values()].some(
+      (dropped) => dropped.ts > ts && this.#store.groupsIn(dropped).length > 0,
+    );
   }
 
   ready(): ReadySpan[] {

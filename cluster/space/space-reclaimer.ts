@@ -14,6 +14,7 @@ import type { Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp, minTimestamp, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
 import type { Env } from '../../src/base/env/env.ts';
+import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { Store } from '../store/store.ts';
@@ -110,6 +111,17 @@ export class SpaceReclaimer {
       dropped.ready().length > 0;
     if (!this.#isStopped) this.#run(() => this.#round(hasGarbage, spans === undefined, spans));
     await Promise.resolve(this.#running);
+  }
+
+  /**
+   * Returns whether GC thresholds above `ts` may free table data on this node. It errs toward true, because the garbage
+   * lists do not say which range an entry belongs to.
+   */
+  hasGarbageAbove(ts: Timestamp): boolean {
+    const { store, mvcc, dropped } = this.#ports;
+    if (dropped.hasAnyAfter(ts)) return true;
+    const hasGarbage = mvcc.unflushed().deletions !== undefined || mvcc.hasGarbageDue(TS_MAX);
+    return hasGarbage && store.groupsIn(TABLES_SPAN).some(({ state }) => state.lastWriteTs > ts);
   }
 
   /** Stops reclaiming space, and resolves when the running step has finished. */

@@ -131,6 +131,13 @@ export const COUNTER_DESCRIPTIONS = {
     memoryTableBytes:
       'Size of the memtables, which hold the changes that are not yet in a checkpoint.',
     deadKeysScanned: 'Deleted keys that scans skipped.',
+    protectionsLiveNow: 'Protections that keep old row versions for a backup or a feed.',
+    protectionsLostNow:
+      'Protections that have expired or were given up because a disk was nearly full.',
+    protectionAgeMs:
+      'Age of the oldest protected timestamp. Absent if there is no live protection.',
+    protectionLeftMs:
+      'Time until the first protection expires, unless it is advanced. Absent if there is no live protection.',
     versionsCollected: 'Old row versions that MVCC garbage collection deleted.',
     repairsLastDay: 'Automatic repairs of this node after damaged data, in the last 24 hours.',
   },

@@ -105,6 +105,7 @@ export class ReplicaBench {
         ages: new VersionAges(3_600_000, 0),
         suspendWatch: this.suspendWatch,
         snapshotFloor: () => this.snapshotFloor,
+        protectedFrom: () => TS_MAX,
         isDiskNearlyFull: () => false,
         runProgram: () => false,
         decodeFilter: () => undefined,

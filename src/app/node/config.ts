@@ -107,6 +107,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
    * them.
    */
   readonly historyMs: number;
+  /** A protection from garbage collection is lost when its owner has not advanced it for this long. */
+  readonly feedRetentionMs: number;
   /** A range quiesces after this long without a new log entry (LEASE-6). */
   readonly quietAfterMs: number;
   /** Absolute path of the certificate directory. If undefined, traffic between nodes is not encrypted. */
@@ -149,6 +151,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   deferAfterWaits: 16,
   retentionMs: 3_600_000,
   historyMs: 600_000,
+  feedRetentionMs: 86_400_000,
   quietAfterMs: 3000,
   maxClockAheadMs: 500,
   autoSplit: true,

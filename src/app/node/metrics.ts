@@ -83,7 +83,13 @@ export const STATUS_GAUGES: readonly Gauge[] = [
 ];
 
 /** Status counters that can decrease, and so are exported as gauges. */
-const GAUGES: readonly string[] = ['memoryTableBytes', 'certificatesLeftMs', 'repairsLastDay'];
+const GAUGES: readonly string[] = [
+  'memoryTableBytes',
+  'certificatesLeftMs',
+  'protectionAgeMs',
+  'protectionLeftMs',
+  'repairsLastDay',
+];
 
 export function metricsOf(status: NodeStatus): string {
   const gauges = STATUS_GAUGES.map(([name, help, read]) =>

@@ -13,6 +13,7 @@ import { formatKey } from '../../base/span.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import type { ReplicaReport } from '../../../cluster/protocol/bodies/placement.ts';
+import type { ProtectionStatus } from '../../../cluster/space/protections/protection-monitor.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { PeerEcho } from '../../../cluster/transport/peer-echo.ts';
@@ -41,6 +42,7 @@ export interface NodeParts {
   readonly transport: Transport;
   /** Placement's explanation for each replica, in the order of `store.groups()`. */
   readonly explained: readonly ReplicaReport[];
+  readonly protections: ProtectionStatus;
   readonly echo: PeerEcho;
   readonly membership: Membership;
   readonly log: RaftLogStore;
@@ -57,7 +59,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     clusterVersion: node.clusterVersion,
     isReady: node.isReady,
     waitsFor: node.waitsFor,
-    warnings: [...network.warnings, ...node.store.damaged.warnings],
+    warnings: [...network.warnings, ...node.store.damaged.warnings, ...node.protections.warnings],
     certificatesExpireMs: network.certificatesExpireMs,
     host: own?.host ?? config.host,
     locality: config.settings.locality,
@@ -125,6 +127,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     replicasWithoutDataNow: [...node.store.quiet.awake()].filter(({ hasData }) => !hasData).length,
     txnsAborted: txnsEnded - txnsOnePhase - txnsTwoPhase - txnsReadOnly,
     ...Object.fromEntries(Object.entries(env.counters)),
+    ...node.protections.counters,
     ...usage.counters,
     ...(leftMs === undefined ? {} : ({ certificatesLeftMs: leftMs } satisfies DescribedCounters)),
   } satisfies DescribedCounters;

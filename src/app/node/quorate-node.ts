@@ -119,7 +119,7 @@ export class QuorateNode {
   readonly #membership: Membership;
   readonly placement: Placement;
   readonly kv: ClusterKvClient;
-  readonly #mvcc: MvccStore;
+  readonly mvcc: MvccStore;
   readonly #log: RaftLogStore;
   readonly #sessions: SessionFactory;
   readonly #sql: SqlServer;
@@ -129,7 +129,7 @@ export class QuorateNode {
   readonly #gateway: Gateway;
   readonly #fitness: LeaderFitnessMonitor;
   readonly #disks: DiskMonitor;
-  readonly #space: ClusterSpace;
+  readonly space: ClusterSpace;
   #isReady = false;
   #isDraining = false;
   #isStopping = false;
@@ -158,7 +158,7 @@ export class QuorateNode {
     this.#ports = ports;
     this.#env = env;
     this.#self = nodeId(config.nodeId);
-    this.#mvcc = durable.mvcc;
+    this.mvcc = durable.mvcc;
     this.#log = durable.log;
     this.hlc = new Hlc(env.clock, durable.floor);
     const membership = config.roster ?? bootstrapMembership(config.members);
@@ -229,12 +229,11 @@ export class QuorateNode {
       // Once a node may have only some of the ranges, its highest applied timestamp can stall while other ranges
       // advance. Use the clock instead.
       appliedTs: () =>
-        isBootstrapVersion(this.membership.current) ? this.#mvcc.highestTs() : this.hlc.read(),
+        isBootstrapVersion(this.membership.current) ? this.mvcc.highestTs() : this.hlc.read(),
     });
     this.#transfers = this.#makeTransfers();
     this.#disks = this.#makeDiskMonitor();
     this.store = this.#makeStore(ceiling, durable.recovered);
-    this.#space = this.#makeSpace();
     this.#closedTimes = new ClosedTimestamps({
       env,
       transport,
@@ -247,6 +246,7 @@ export class QuorateNode {
     this.#locator = new RangeLocator(transport, this.store);
     this.#gateway = this.#makeGateway();
     this.kv = this.#gateway.kv;
+    this.space = this.#makeSpace();
     this.admin = this.#makeAdmin();
     this.changes = this.#makeChanges();
     this.#maintenance = this.#makeMaintenance();
@@ -351,8 +351,8 @@ export class QuorateNode {
       transport: this.transport,
       peers: () => this.membership.peers,
       space: () => this.#ports.usage().disk,
-      unflushedBytes: () => this.#mvcc.unflushed().bytes,
-      isFreeing: (roomBytes) => this.#space.reclaimer.isFreeing(roomBytes),
+      unflushedBytes: () => this.mvcc.unflushed().bytes,
+      isFreeing: (roomBytes) => this.space.reclaimer.isFreeing(roomBytes),
     });
   }
 
@@ -363,9 +363,11 @@ export class QuorateNode {
       transport: this.transport,
       peers: () => this.membership.peers,
       store: this.store,
-      mvcc: this.#mvcc,
+      mvcc: this.mvcc,
       log: this.#log,
       disk: this.#disks,
+      kv: this.kv,
+      feedRetentionMs: this.#config.settings.feedRetentionMs,
       onFatal: this.#onFatal,
     });
   }
@@ -375,7 +377,7 @@ export class QuorateNode {
       env: this.#env,
       self: this.#self,
       transport: this.transport,
-      mvcc: this.#mvcc,
+      mvcc: this.mvcc,
       store: () => this.store,
       hasDiskSpace: () => takesReplicas(this.#ports.usage().disk),
     });
@@ -418,7 +420,7 @@ export class QuorateNode {
         env,
         ceiling,
         recovered,
-        mvcc: this.#mvcc,
+        mvcc: this.mvcc,
         log: this.#log,
         transport,
         accepts: (peer) => this.#membership.accepts(peer),
@@ -437,7 +439,7 @@ export class QuorateNode {
         env,
         hlc: this.hlc,
         clock: this.clock,
-        mvcc: this.#mvcc,
+        mvcc: this.mvcc,
         settings: { leaseMs: leaseMsOf(settings) },
         ages: new VersionAges(settings.retentionMs, settings.historyMs),
         suspendWatch: new SuspendDetector(env.clock, SUSPEND_TOLERANCE_MS),
@@ -446,6 +448,7 @@ export class QuorateNode {
           else this.store.group(range)?.replica.releaseLocksOf(gateway);
         },
         snapshotFloor: () => this.#floor.lowest(),
+        protectedFrom: () => this.space.follower.limit,
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         decodeFilter: (bytes) => this.kv.decodeFilter(bytes),
@@ -483,7 +486,7 @@ export class QuorateNode {
       membership,
       version: this.version,
       store,
-      mvcc: this.#mvcc,
+      mvcc: this.mvcc,
       scratch: this.#ports.scratch,
       locator: this.#locator,
       majority: this.#majority,
@@ -491,7 +494,7 @@ export class QuorateNode {
       closedTimes: this.#closedTimes,
       nodeInfo: (node) => this.#nodeInfo(node),
       disks: this.#disks,
-      whole: () => ({ placement: this.placement, space: this.#space }),
+      whole: () => ({ placement: this.placement, space: this.space }),
     });
   }
 
@@ -558,7 +561,8 @@ export class QuorateNode {
     this.#log.sealIfIdle().catch(this.#onFatal);
     this.#fitness.check();
     this.#disks.forgetSilent();
-    this.#space.reclaimer.poll();
+    this.space.reclaimer.poll();
+    this.space.monitor.poll();
     this.#env.scheduler.after(MONITOR_MS, () => this.#monitor());
   }
 
@@ -577,6 +581,7 @@ export class QuorateNode {
         await this.#waitForLeaders();
         await untilReplayed(this.#env, () => (this.#isStopping ? [] : this.store.groups()));
         this.#isReady = true;
+        this.space.follower.start();
         this.#env.log.info({}, 'node: ready');
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
@@ -657,7 +662,9 @@ export class QuorateNode {
     this.#maintenance.stop();
     this.placement.stop();
     this.#disks.stop();
-    const reclaimed = this.#space.reclaimer.stop();
+    this.space.follower.stop();
+    this.space.monitor.stop();
+    const reclaimed = this.space.reclaimer.stop();
     await this.#sql.close();
     await this.#sessions.stop?.();
     await this.store.stop();
@@ -699,10 +706,11 @@ export class QuorateNode {
       store: this.store,
       transport: this.transport,
       explained: this.placement.explain(),
+      protections: this.space.monitor.status(),
       echo: this.#echo,
       membership: this.#membership,
       log: this.#log,
-      mvcc: this.#mvcc,
+      mvcc: this.mvcc,
     });
   }
 }

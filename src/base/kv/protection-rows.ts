@@ -112,20 +112,19 @@ export class ProtectionRows implements Protections {
   }
 
   /**
-   * Records the idle time of a protection, and its loss if `lost` is set. Returns false, and changes nothing, if the
-   * owner has renewed or released it since `seen`, or if it is already lost.
+   * Records the idle time of a protection, and its loss if `lost` is set. Changes nothing if the row has changed
+   * since `seen`, for example because the owner has advanced it.
    */
   async recordIdle(
     seen: ProtectionRow,
     { idleMs, lost }: Pick<ProtectionRow, 'idleMs' | 'lost'>,
     signal: AbortSignal,
-  ): Promise<boolean> {
-    const isSame = (row: ProtectionRow | undefined): row is ProtectionRow & { lost: undefined } =>
-      isLive(row) && row.renewedAt === seen.renewedAt;
-    const { before } = await this.#update(seen.owner, signal, (row) =>
-      isSame(row) ? { ...row, idleMs: Math.max(row.idleMs, Math.floor(idleMs)), lost } : row,
-    );
-    return isSame(before);
+  ): Promise<void> {
+    await this.#update(seen.owner, signal, (row) => {
+      if (!isLive(row) || row.renewedAt !== seen.renewedAt || row.idleMs !== seen.idleMs)
+        return row;
+      return { ...row, idleMs: Math.floor(idleMs), lost };
+    });
   }
 
   /** Returns the previous row, and the commit timestamp, or the snapshot if nothing was written. */
@@ -143,7 +142,9 @@ export class ProtectionRows implements Protections {
         const before = value && decodeProtection({ key, value });
         const after = update(before, snapshot);
         if (after === before) return { before, ts: snapshot };
-        await (after ? txn.put(key, encodeProtection(after), undefined) : txn.delete(key, undefined));
+        await (after
+          ? txn.put(key, encodeProtection(after), undefined)
+          : txn.delete(key, undefined));
         return { before, ts: await txn.commit() };
       } catch (error) {
         const isConflict = error instanceof KvError && error.retry === 'transaction';

@@ -17,6 +17,8 @@ export const RULES = [
   'FEED-3',
   'FEED-4',
   'FEED-5',
+  'FEED-6',
+  'FEED-7',
   'FEED-8',
   'LEASE-1',
   'LEASE-2',

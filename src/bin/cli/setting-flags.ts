@@ -64,6 +64,13 @@ export const SETTING_FLAGS = {
       'and deleted rows use disk space for this long.',
     shownDefault: inSeconds(DEFAULT_SETTINGS.historyMs),
   },
+  'feed-retention': {
+    value: 'seconds',
+    description:
+      'How long old row versions are kept for a backup that makes no progress. Set it above the interval between ' +
+      'incremental backups, and to the same value on all nodes.',
+    shownDefault: inSeconds(DEFAULT_SETTINGS.feedRetentionMs),
+  },
   'defer-updates': {
     value: 'on|off',
     description:
@@ -151,6 +158,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
   const deferAfterWaits = isDeferring === true ? DEFAULT_SETTINGS.deferAfterWaits : DEFER_NEVER;
   const retentionMs = millisecondsOf(values, 'retention', 1);
   const historyMs = millisecondsOf(values, 'history', 0);
+  const feedRetentionMs = millisecondsOf(values, 'feed-retention', 1);
   return {
     ...(reads === undefined ? {} : { reads }),
     ...(raftBatch === undefined ? {} : { raftBatch }),
@@ -161,6 +169,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(isDeferring === undefined ? {} : { deferAfterWaits }),
     ...(retentionMs === undefined ? {} : { retentionMs }),
     ...(historyMs === undefined ? {} : { historyMs }),
+    ...(feedRetentionMs === undefined ? {} : { feedRetentionMs }),
     ...memoryOf(values),
     ...certsOf(values),
     ...localityOf(values),
@@ -188,7 +197,7 @@ function placementOf(values: SettingValues): Partial<NodeSettings> {
 
 function millisecondsOf(
   values: SettingValues,
-  flag: 'retention' | 'history' | 'merge-after' | 'dead-after',
+  flag: 'retention' | 'history' | 'feed-retention' | 'merge-after' | 'dead-after',
   min: number,
 ): number | undefined {
   const { [flag]: text } = values;

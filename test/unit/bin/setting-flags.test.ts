@@ -40,9 +40,10 @@ describe('settings flags', () => {
       retention: '60',
       reads: 'quorum',
       history: '0',
+      'feed-retention': '90',
     };
     const [batch, pipeline] = [{ raftBatch: 16 }, { raftPipeline: 4 }];
-    const rest = { retentionMs: 60_000, historyMs: 0, reads: 'quorum' };
+    const rest = { retentionMs: 60_000, historyMs: 0, feedRetentionMs: 90_000, reads: 'quorum' };
     expect(settingsOf(some)).toEqual({ ...batch, ...pipeline, ...rest });
   });
 

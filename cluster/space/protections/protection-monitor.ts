@@ -1,0 +1,192 @@
+/**
+ * Bounds the history that protections keep, and reports their state. A protection is marked as lost in two cases:
+ *
+ * - Its owner has not advanced it for `--feed-retention`. Every node measures that time with its monotonic clock, so a
+ *   leader change loses nothing. The leader of the rows' range records the time in the row now and then, and a
+ *   restarted node continues from there. Time during which the whole cluster was down does not count.
+ * - This node's disk stays nearly full, and the protection is the oldest one that keeps garbage on it.
+ *
+ * Either write fails if the owner has advanced the protection meanwhile, so a node with outdated rows does no harm.
+ */
+import type { Env } from '../../../src/base/env/env.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { ProtectionRow, ProtectionRows } from '../../../src/base/kv/protection-rows.ts';
+import { TICKS_PER_MS, type Timestamp } from '../../../src/base/timestamp.ts';
+import { AgeMarks } from '../../replica/age-marks.ts';
+import type { ProtectionFollower } from './protection-follower.ts';
+
+export interface MonitorPorts {
+  readonly env: Env;
+  readonly retentionMs: number;
+  readonly follower: Pick<ProtectionFollower, 'rows' | 'stalledMs'>;
+  readonly protections: Pick<ProtectionRows, 'recordIdle'>;
+  readonly now: () => Timestamp;
+  /** Whether this node leads the range of the protection rows. */
+  readonly leadsRows: () => boolean;
+  readonly isDiskNearlyFull: () => boolean;
+  /** Whether this node may free table data if its GC thresholds could pass `ts`. */
+  readonly hasGarbageAbove: (ts: Timestamp) => boolean;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export interface ProtectionStatus {
+  readonly warnings: readonly string[];
+  readonly counters: Readonly<Record<string, number>>;
+}
+
+/** Warnings begin once a protection has been idle for this share of the retention. */
+const WARNING_SHARE = 0.5;
+/**
+ * The idle time is recorded at least this many times per retention. A node that has just started records it sooner,
+ * after `FIRST_RECORD_MS` and then at growing intervals, so that frequent restarts cannot keep a protection alive.
+ */
+const RECORDS_MIN = 24;
+const FIRST_RECORD_MS = 10_000;
+/** A protection that is less far behind, such as that of a healthy continuous backup, survives a full disk. */
+const HARMLESS_LAG_MS = 60_000;
+/** How long the disk must stay nearly full before each loss. Other garbage, or the previous loss, may free enough. */
+const DISK_GRACE_MS = 30_000;
+const STALL_WARNING_MS = 60_000;
+
+interface Tracked {
+  row: ProtectionRow;
+  /** The monotonic time at which the protection was last advanced, as far as this node can tell. */
+  idleSinceMs: number;
+  /** The warning that was logged last, so that it is logged only once. */
+  logged: string | undefined;
+}
+
+export class ProtectionMonitor {
+  readonly #ports: MonitorPorts;
+  readonly #stopping = new AbortController();
+  readonly #startedMs: number;
+  readonly #lag = new AgeMarks(HARMLESS_LAG_MS);
+  #tracked = new Map<string, Tracked>();
+  /** The protection that this node gives up if its disk stays nearly full, and since when that has been so. */
+  #threatened: { readonly owner: string; readonly sinceMs: number } | undefined;
+  #isWriting = false;
+
+  constructor(ports: MonitorPorts) {
+    this.#ports = ports;
+    this.#startedMs = ports.env.clock.monotonicMs();
+  }
+
+  /** Called several times a second. */
+  poll(): void {
+    const nowMs = this.#ports.env.clock.monotonicMs();
+    this.#lag.note(nowMs, this.#ports.now());
+    this.#track(nowMs);
+    const live = this.#live();
+    this.#checkDisk(live, nowMs);
+    if (this.#ports.leadsRows()) for (const each of live) this.#checkIdle(each, nowMs);
+    for (const each of this.#tracked.values()) this.#log(each, nowMs);
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  status(): ProtectionStatus {
+    const { env, follower, now, retentionMs } = this.#ports;
+    const nowMs = env.clock.monotonicMs();
+    const live = this.#live();
+    const warnings = [...this.#tracked.values()].flatMap((each) => {
+      const problem = this.#problemOf(each, nowMs);
+      return problem === undefined ? [] : `the protection "${each.row.owner}" ${problem}`;
+    });
+    if (follower.stalledMs >= STALL_WARNING_MS) {
+      warnings.push(
+        'garbage collection is paused, because this node cannot read the protections in the system range: restore the quorum of that range',
+      );
+    }
+    const counters: Record<string, number> = {
+      protectionsLiveNow: live.length,
+      protectionsLostNow: this.#tracked.size - live.length,
+    };
+    const [oldest] = live;
+    if (oldest !== undefined) {
+      const idleSinceMs = live.reduce((ms, each) => Math.min(ms, each.idleSinceMs), nowMs);
+      counters['protectionAgeMs'] = Math.max(0, Math.round((now() - oldest.row.ts) / TICKS_PER_MS));
+      counters['protectionLeftMs'] = Math.max(0, Math.round(idleSinceMs + retentionMs - nowMs));
+    }
+    return { warnings, counters };
+  }
+
+  /** Returns the live protections, oldest first. */
+  #live(): Tracked[] {
+    const live = [...this.#tracked.values()].filter(({ row }) => row.lost === undefined);
+    return live.sort((a, b) => a.row.ts - b.row.ts);
+  }
+
+  #track(nowMs: number): void {
+    const known = this.#tracked;
+    this.#tracked = new Map();
+    for (const row of this.#ports.follower.rows()) {
+      const before = known.get(row.owner);
+      const seenMs = before?.row.renewedAt === row.renewedAt ? before.idleSinceMs : nowMs;
+      const idleSinceMs = Math.min(seenMs, nowMs - row.idleMs);
+      this.#tracked.set(row.owner, { row, idleSinceMs, logged: before?.logged });
+    }
+  }
+
+  #checkIdle({ row, idleSinceMs }: Tracked, nowMs: number): void {
+    const { retentionMs } = this.#ports;
+    const idleMs = nowMs - idleSinceMs;
+    const whileYoungMs = Math.max(FIRST_RECORD_MS, (nowMs - this.#startedMs) / 2);
+    const stepMs = Math.min(whileYoungMs, Math.max(FIRST_RECORD_MS, retentionMs / RECORDS_MIN));
+    if (idleMs >= retentionMs) this.#write(row, idleMs, 'expired');
+    else if (idleMs - row.idleMs >= stepMs) this.#write(row, idleMs, undefined);
+  }
+
+  #checkDisk([oldest]: readonly Tracked[], nowMs: number): void {
+    const { isDiskNearlyFull, hasGarbageAbove } = this.#ports;
+    const isThreatened =
+      oldest !== undefined &&
+      isDiskNearlyFull() &&
+      oldest.row.ts < this.#lag.aged &&
+      hasGarbageAbove(oldest.row.ts);
+    if (!isThreatened) {
+      this.#threatened = undefined;
+      return;
+    }
+    const { row, idleSinceMs } = oldest;
+    if (this.#threatened?.owner !== row.owner)
+      this.#threatened = { owner: row.owner, sinceMs: nowMs };
+    if (nowMs - this.#threatened.sinceMs < DISK_GRACE_MS) return;
+    this.#write(row, nowMs - idleSinceMs, 'disk_full');
+  }
+
+  /** Starts one write at a time. If it fails or is skipped, a later `poll` finds it due again. */
+  #write(row: ProtectionRow, idleMs: number, lost: ProtectionRow['lost']): void {
+    if (this.#isWriting) return;
+    const { protections, onFatal } = this.#ports;
+    this.#isWriting = true;
+    protections
+      .recordIdle(row, { idleMs, lost }, this.#stopping.signal)
+      .finally(() => (this.#isWriting = false))
+      .catch((error: unknown) => {
+        if (!(error instanceof KvError)) onFatal(error);
+      });
+  }
+
+  #log(tracked: Tracked, nowMs: number): void {
+    const problem = this.#problemOf(tracked, nowMs);
+    if (problem !== undefined && problem !== tracked.logged) {
+      this.#ports.env.log.warn({ owner: tracked.row.owner }, `protection: ${problem}`);
+    }
+    tracked.logged = problem;
+  }
+
+  /** Returns what is wrong with a protection and what to do, as the predicate of a sentence. */
+  #problemOf({ row, idleSinceMs }: Tracked, nowMs: number): string | undefined {
+    const remedy = 'its history may be gone, so restart or cancel the job that owns it';
+    if (row.lost === 'expired')
+      return `was lost, because it was idle for --feed-retention: ${remedy}`;
+    if (row.lost === 'disk_full') return `was lost, because a disk was nearly full: ${remedy}`;
+    if (this.#threatened?.owner === row.owner) {
+      return 'is about to be lost, because it keeps old row versions on a nearly full disk: free some disk space';
+    }
+    if (nowMs - idleSinceMs < this.#ports.retentionMs * WARNING_SHARE) return undefined;
+    return 'has been idle for half of --feed-retention, and will be lost at its end: run or cancel the job that owns it';
+  }
+}
