@@ -40,7 +40,7 @@ export const BACKUP_STORE_FLAGS = {
   'backup-key': {
     value: 'name=file|off',
     description:
-      'A key for encrypted backups. The file contains 32 bytes, as from `openssl rand -hex 32`, `-base64 32` or `32`. ' +
+      'A key for encrypted backups. The file contains 32 bytes: raw, in base64, or in hex as from `openssl rand -hex 32`. ' +
       'The given keys replace all saved ones.',
     shownDefault: 'off',
     isRepeatable: true,
