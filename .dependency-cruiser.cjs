@@ -29,6 +29,7 @@ const SQL_LAYERS = [
   'pg-catalog',
   'objects',
   'statistics',
+  'restore',
   'session',
 ];
 

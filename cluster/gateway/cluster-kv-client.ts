@@ -294,6 +294,10 @@ export class ClusterKvClient implements KvClient {
     return this.#services.hlc.read();
   }
 
+  async advanceClock(ts: Timestamp): Promise<void> {
+    await this.#services.clock.tryPublish(ts);
+  }
+
   closedTime(): Timestamp {
     const { closedTimes, hlc } = this.#services;
     const known = closedTimes.everywhere();
@@ -317,8 +321,8 @@ export class ClusterKvClient implements KvClient {
 
   /* ---------- administration ---------- */
 
-  async splitAt(k: Key, signal: AbortSignal): Promise<void> {
-    const rightId = await newRangeId(this, { isAutomatic: false, signal });
+  async splitAt(k: Key, signal: AbortSignal, isAutomatic = false): Promise<void> {
+    const rightId = await newRangeId(this, { isAutomatic, signal });
     const reply = await this.#admin(k, { kind: 'split', at: k, rightId }, signal);
     if (reply.kind !== 'done') throw new KvError('unavailable', 'the range could not be split');
     // Fetch the descriptors of both halves from the left half, because the right half has no leader yet.
@@ -327,7 +331,7 @@ export class ClusterKvClient implements KvClient {
     if (left.start !== k) await this.#describeAt(left.start, signal);
     // An automatic split may already have created this boundary. It is now a manual one, and must not be merged away.
     const right = router.find(k);
-    if (right.start === k && right.rangeId !== rightId)
+    if (!isAutomatic && right.start === k && right.rangeId !== rightId)
       await clearAutoSplitMarker(this, right.rangeId, signal);
   }
 

@@ -434,10 +434,10 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.#checkSize(k, value === null ? 'delete' : 'put');
   }
 
-  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+  putPacked(part: PackedPart, table: TableFence, isBulk = false): MaybePromise<void> {
     return thenMaybe(this.#flush(table), () => {
       this.#beforeWrite(table);
-      this.writes.setAll(part);
+      this.writes.setAll(part, isBulk || this.writes.isLarge);
       if (part.from < part.to) this.#checkSize(part.rows.key(part.from), 'put');
     });
   }

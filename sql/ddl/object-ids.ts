@@ -31,6 +31,12 @@ export class ObjectIds {
   }
 
   async #reserveBatch(): Promise<void> {
+    this.#next = await this.reserve(BATCH_SIZE);
+    this.#end = this.#next + BATCH_SIZE;
+  }
+
+  /** Reserves `count` consecutive ids, and returns the first. */
+  async reserve(count: number): Promise<number> {
     for (let tries = 1; ; tries++) {
       const txn = this.#kv.begin({
         txnMaxBytes: TXN_BYTES,
@@ -41,12 +47,10 @@ export class ObjectIds {
         const text = Buffer.from(row?.value ?? []).toString('latin1');
         // The counter stores the highest id reserved so far.
         const last = text === '' ? FIRST_OBJECT_ID - 1 : Number(text);
-        const end = Buffer.from(String(last + BATCH_SIZE), 'latin1');
+        const end = Buffer.from(String(last + count), 'latin1');
         await txn.put(ID_COUNTER_KEY, end, undefined);
         await txn.commit();
-        this.#next = last + 1;
-        this.#end = this.#next + BATCH_SIZE;
-        return;
+        return last + 1;
       } catch (error) {
         txn.rollback();
         // Retrying after an ambiguous commit is safe. At worst, one batch of ids is lost.

@@ -40,7 +40,7 @@ export interface Place {
   readonly name: string;
 }
 
-/** Maps the id of a descriptor, or the OID of its array type, to that in a copy of the database. */
+/** Maps an OID to that in a copy of the database or in a restore. An OID that does not change maps to itself. */
 export type IdMap = (id: number) => number;
 
 /** A dependency of an object on a role, as in PostgreSQL's `pg_shdepend`. */
@@ -58,7 +58,7 @@ export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   roleReferences(descriptor: D): readonly RoleReference[];
   /** For DROP OWNED, removes the references to a role other than ownership and privileges. */
   removeRole(editor: SchemaEditor, descriptor: D, role: number): Steps<void>;
-  /** Returns the descriptor for a copy of the database, with all descriptor ids replaced. */
+  /** Returns the descriptor for a copy or a restore. Every OID in it, except those of roles, must pass through `ids`. */
   remap(descriptor: D, ids: IdMap): D;
   /** Throws if the object cannot get this name and schema, for example because they are taken. */
   checkMove(editor: SchemaEditor, descriptor: D, to: Place): Steps<void>;

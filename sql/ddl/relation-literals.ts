@@ -72,7 +72,7 @@ function withoutCasts(node: unknown, literals: ReadonlySet<unknown>): unknown {
  * The others are looked up, without checking USAGE on their schemas, because the user did not write them just now.
  */
 export function* withNamedRelations(
-  catalog: TxnCatalog,
+  catalog: NameLookup,
   holder: Descriptor,
   before: Descriptor | undefined,
 ): Steps<Descriptor> {
@@ -88,8 +88,10 @@ export function* withNamedRelations(
   return { ...holder, namedRelations: named.length === 0 ? undefined : named };
 }
 
+type NameLookup = Pick<TxnCatalog, 'nameInTxn' | 'hasDropped'>;
+
 function* lookUp(
-  catalog: TxnCatalog,
+  catalog: NameLookup,
   { schemas, name }: ReturnType<typeof placesOf>,
 ): Steps<number | undefined> {
   for (const schema of schemas) {

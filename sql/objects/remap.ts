@@ -1,4 +1,4 @@
-/** Replaces the descriptor ids in the structures that many kinds of descriptors contain, for a copy of a database. */
+/** Replaces the OIDs in the structures that many kinds of descriptors contain, for a copy of a database or a restore. */
 import { descriptorOf } from '../catalog/routines/called-routines.ts';
 import type { Callee } from '../catalog/routines/derived-routines.ts';
 import type { ViewUse } from '../catalog/descriptors.ts';
@@ -8,13 +8,37 @@ import { mapDictionaries } from '../catalog/types/search-objects.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
 import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
 import { isType, mapFields } from '../types/user-types.ts';
+import type { Enumeration } from '../types/enumeration.ts';
+import { enumOidOf } from '../types/enumeration.ts';
+
+/** Returns a map that looks ids up in `find`, and derives the OIDs of array types from those of their elements. */
+export function idMapOf(find: (id: number) => number | undefined): IdMap {
+  return (id) => {
+    const own = enumOidOf(id);
+    return id + (find(own) ?? own) - own;
+  };
+}
+
+/** Replaces the OID of a part, and that of the part in a parent table from which it was copied. */
+export function remapPart<
+  T extends { readonly oid?: number | undefined; readonly parentOid?: number | undefined },
+>(part: T, ids: IdMap): T {
+  const { oid, parentOid } = part;
+  return { ...part, ...(oid && { oid: ids(oid) }), ...(parentOid && { parentOid: ids(parentOid) }) };
+}
+
+export function remapLabels<T extends Enumeration>(type: T, ids: IdMap): T {
+  return { ...type, labels: type.labels.map((label) => remapPart(label, ids)) };
+}
 
 export function remapType(type: SqlType, ids: IdMap): SqlType {
-  const { oid, element, fields, domain, collation, multirange } = type;
+  const { oid, element, fields, domain, collation, multirange, subtype, enumeration } = type;
   return {
     ...type,
     oid: ids(oid),
     ...(element && { element: remapType(element, ids) }),
+    ...(subtype && { subtype: remapType(subtype, ids) }),
+    ...(enumeration && { enumeration: remapLabels(enumeration, ids) }),
     ...(fields && { fields: remapFields(fields, ids) }),
     ...(domain && { domain: { ...domain, ...remapDomain(domain, ids), oid: ids(domain.oid) } }),
     ...(collation && { collation: { ...collation, oid: ids(collation.oid) } }),
@@ -43,15 +67,15 @@ export function remapDomain(domain: DomainDefinition, ids: IdMap): DomainDefinit
     ...domain,
     base: remapType(domain.base, ids),
     defaultTypes: remapTypes(domain.defaultTypes, ids),
-    checks: domain.checks.map((check) => ({ ...check, types: remapTypes(check.types, ids) })),
+    checks: domain.checks.map((check) => ({ ...remapPart(check, ids), types: remapTypes(check.types, ids) })),
   };
 }
 
-export function remapUses<T extends { readonly relationId: number }>(
+export function remapUses<T extends { readonly relationId: number; readonly keyOid?: number | undefined }>(
   uses: readonly T[],
   ids: IdMap,
 ): T[] {
-  return uses.map((use) => ({ ...use, relationId: ids(use.relationId) }));
+  return uses.map((use) => ({ ...use, relationId: ids(use.relationId), ...(use.keyOid && { keyOid: ids(use.keyOid) }) }));
 }
 
 /** Remaps a query, condition or routine body whose names were resolved when it was stored. */

@@ -9,6 +9,7 @@ import { BuildLock, dropIfAbandoned } from '../../sql/objects/table/indexes/inde
 import { QuorateSession } from '../../sql/session/session.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { buildKey } from '../../sql/catalog/store/catalog-keys.ts';
 
 const ROWS = 8000;
 
@@ -181,7 +182,7 @@ describe('the advisory lock of an index build', () => {
       const { world, cluster, leader, others } = await Setting.start(14);
       const build = { tableId: 100, indexId: 2 };
       const kv = must(cluster.kv(others[other]));
-      const hold = new BuildLock(kv, new AbortController().signal, build);
+      const hold = new BuildLock(kv, new AbortController().signal, buildKey(build.tableId, build.indexId));
       await world.settle(hold.renew());
       cluster.crash(leader);
       await world.run(3000);

@@ -323,6 +323,11 @@ export class LocalKv implements KvClient, LocalStore {
     return this.#clock as Timestamp;
   }
 
+  advanceClock(ts: Timestamp): Promise<void> {
+    this.#clock = Math.max(this.#clock, ts);
+    return Promise.resolve();
+  }
+
   /** Lags by one second, as a closed timestamp may in a real cluster. */
   closedTime(): Timestamp {
     return addMs(this.now(), -1000);

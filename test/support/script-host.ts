@@ -3,6 +3,7 @@ import type { Session } from '../../sql/session/session-api.ts';
 import type { LocalKvOptions } from './local-kv.ts';
 import { makeHarness } from './sql-harness.ts';
 import { settle } from './manual-scheduler.ts';
+import type { Harness } from './sql-harness.ts';
 
 export interface ScriptHost {
   open(database?: string): Promise<Session>;
@@ -18,7 +19,10 @@ const ROUNDS_MAX = 20000;
 
 /** Returns a host backed by `LocalKv`, the in-memory test double. */
 export function localHost(options: LocalKvOptions): ScriptHost {
-  const harness = makeHarness(options);
+  return hostOf(makeHarness(options));
+}
+
+export function hostOf(harness: Harness): ScriptHost {
   const { kv, time } = harness;
   return {
     open: (database) => harness.open(undefined, database),

@@ -10,6 +10,7 @@ import type { LocalKvOptions } from './local-kv.ts';
 import { LocalKv } from './local-kv.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { SessionFactoryOptions } from '../../sql/session/session-factory.ts';
+import type { Backups } from '../../src/base/kv/backups.ts';
 
 /** Timers that fire only when the test advances the clock. Deferred work runs in the next real event-loop iteration. */
 export class VirtualTime {
@@ -87,9 +88,10 @@ export function harnessOver(
   time: VirtualTime,
   memory = new NodeMemory(),
   planner = new Planner(),
+  backups?: Backups,
 ): Harness {
   const counters = new Counters();
-  const factory = new SqlSessionFactory(kv, virtualEnv(time, counters), { planner, memory });
+  const factory = new SqlSessionFactory(kv, virtualEnv(time, counters), { planner, memory, backups });
   const fatal: SqlError[] = [];
   let processId = 100;
   return {

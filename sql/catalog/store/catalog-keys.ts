@@ -17,6 +17,7 @@
  *   0x02 'q' <state id>                 the state of a sequence
  *   0x02 'g' <table> <index>            a dropped index whose entries are yet to be deleted (garbage-sweeper.ts)
  *   0x02 'b' <table> <index>            an index that is being backfilled (index-build.ts)
+ *   0x02 'l' <table>                    tables that a restore is loading (unpublished-tables.ts)
  *   0x02 'a' <table>                    the number of changed rows in the table (sql/statistics)
  *   0x02 't' <table>                    the table's automatically collected statistics
  *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
@@ -33,6 +34,7 @@ const ROOT = CATALOG_SPAN.start;
 
 export const GARBAGE_SPAN: Span = prefixSpan((ROOT + 'g') as Key);
 export const BUILD_SPAN: Span = prefixSpan((ROOT + 'b') as Key);
+export const LOAD_SPAN: Span = prefixSpan((ROOT + 'l') as Key);
 export const MAINTENANCE_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
 export const READ_SITES_KEY = (ROOT + 'r') as Key;
@@ -173,6 +175,10 @@ export function garbageKey(tableId: number, indexId: number): Key {
 
 export function buildKey(tableId: number, indexId: number): Key {
   return (ROOT + 'b' + encodeId(tableId) + encodeId(indexId)) as Key;
+}
+
+export function loadKey(firstTableId: number): Key {
+  return (ROOT + 'l' + encodeId(firstTableId)) as Key;
 }
 
 export function maintenanceKey(tableId: number): Key {

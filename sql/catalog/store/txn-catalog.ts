@@ -405,34 +405,11 @@ export class TxnCatalog {
    * example by a comment.
    */
   *schemas(): Steps<SchemaEntry[]> {
-    const found: SchemaEntry[] = [];
-    const cursor = this.#txn.scan(this.keys.span('schemas'), undefined);
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      for (const { key, value } of rows) {
-        const name = this.keys.nameOf(key);
-        const [number = '', ...words] = Buffer.from(value).toString('utf8').split(' ');
-        if (number === DROPPED) {
-          found.push({ name, oid: 0, isDropped: true });
-          continue;
-        }
-        const oid = Number(number);
-        const comment = words.length === 0 ? undefined : words.join(' ');
-        found.push({ name, oid: oid < FIRST_OBJECT_ID ? derivedSchemaOid(name) : oid, comment });
-      }
-    }
-    return found;
+    return (yield* this.rowsOfPart('schemas')).map((row) => decodeSchema(this.keys, row));
   }
 
   *extensions(): Steps<ExtensionEntry[]> {
-    const found: ExtensionEntry[] = [];
-    const cursor = this.#txn.scan(this.keys.span('extensions'), undefined);
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      for (const { key, value } of rows) {
-        const [oid = '', ...schema] = Buffer.from(value).toString('utf8').split(' ');
-        found.push({ name: this.keys.nameOf(key), oid: Number(oid), schema: schema.join(' ') });
-      }
-    }
-    return found;
+    return (yield* this.rowsOfPart('extensions')).map((row) => decodeExtension(this.keys, row));
   }
 
   /** Returns the comments stored for this database, including those on objects that all databases share. */
@@ -792,11 +769,27 @@ export function* rowsIn(txn: KvTxn, span: Span): Steps<KvRow[]> {
   return found;
 }
 
+export function decodeSchema(keys: DatabaseKeys, { key, value }: KvRow): SchemaEntry {
+  const name = keys.nameOf(key);
+  const [number = '', ...words] = Buffer.from(value).toString('utf8').split(' ');
+  if (number === DROPPED) return { name, oid: 0, isDropped: true };
+  const oid = Number(number);
+  const comment = words.length === 0 ? undefined : words.join(' ');
+  return { name, oid: oid < FIRST_OBJECT_ID ? derivedSchemaOid(name) : oid, comment };
+}
+
+export function decodeExtension(keys: DatabaseKeys, { key, value }: KvRow): ExtensionEntry {
+  const [oid = '', ...schema] = Buffer.from(value).toString('utf8').split(' ');
+  return { name: keys.nameOf(key), oid: Number(oid), schema: schema.join(' ') };
+}
+
+export function decodeComment({ value }: KvRow): CatalogComment {
+  const [catalog, object, ...words] = Buffer.from(value).toString('utf8').split(' ');
+  return { catalog: Number(catalog), object: Number(object), text: words.join(' ') };
+}
+
 function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
-  return (yield* rowsIn(txn, keys.span('comments'))).map(({ value }) => {
-    const [catalog, object, ...words] = Buffer.from(value).toString('utf8').split(' ');
-    return { catalog: Number(catalog), object: Number(object), text: words.join(' ') };
-  });
+  return (yield* rowsIn(txn, keys.span('comments'))).map(decodeComment);
 }
 
 function* readDescriptor(

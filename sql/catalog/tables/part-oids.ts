@@ -14,7 +14,7 @@ import type {
 } from '../descriptors.ts';
 
 /** OIDs from this value up are derived from positions or names. The id counter stays far below it. */
-const DERIVED_OIDS = 0x8000_0000;
+export const DERIVED_OIDS = 0x8000_0000;
 const DERIVED_SCHEMA_OIDS = 0xf000_0000;
 /** An upper bound on the number of defaults, indexes and constraints in a table of an older format. */
 const PARTS_MAX = 2048;

@@ -107,7 +107,7 @@ export function partitionBoundTest(
 const tests = new WeakMap<TableDescriptor, readonly ((row: Row) => boolean)[]>();
 
 /** Whether the row is within the partition bounds of the table and of all its ancestors. */
-function satisfiesPartitionConstraint(table: TableDescriptor, row: Row): boolean {
+export function satisfiesPartitionConstraint(table: TableDescriptor, row: Row): boolean {
   let known = tests.get(table);
   if (known === undefined) {
     known = (table.family?.places ?? []).map((place) => partitionBoundTest(table, place));

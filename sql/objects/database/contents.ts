@@ -1,10 +1,10 @@
 /**
  * Copies or drops the entire contents of a database within the statement's transaction. A copy has the same catalog
- * rows and index entries under new ids . The index entries of a dropped database are removed later
+ * rows and index entries under new ids. The index entries of a dropped database are removed later
  * (see garbage-sweeper.ts).
  */
 import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import type { NewFence } from '../../../src/base/kv/kv-client.ts';
+import type { KvTxn, NewFence } from '../../../src/base/kv/kv-client.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -20,7 +20,6 @@ import {
 } from '../../catalog/store/catalog-keys.ts';
 import {
   decodeDescriptor,
-  decodeName,
   encodeDescriptor,
   encodeGarbage,
   encodeName,
@@ -30,14 +29,16 @@ import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { SHARED_CLASSES } from '../../catalog/system/oids.ts';
 import { rowsIn, writeOwningDatabase } from '../../catalog/store/txn-catalog.ts';
 import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
-import type { IdMap } from '../../ddl/object-kind.ts';
+import type { IdMap, ObjectKinds } from '../../ddl/object-kind.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import { enumOidOf, isFixedOid } from '../../types/enumeration.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { removeReplicaCount, inheritReplicaCount } from '../../ddl/table-replicas.ts';
+import { nameEntriesOf } from '../../catalog/namespaces.ts';
+import { idMapOf } from '../remap.ts';
 
 /** Number of rows copied between yields. */
 const ROWS_AT_ONCE = 1000;
@@ -64,35 +65,64 @@ export function* copyContents(
   template: number,
   database: number,
 ): Steps<IdMap> {
-  const { txn, lock, kinds } = editor.ports;
+  const { txn, kinds } = editor.ports;
   const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
   const all = yield* storedIn(editor, from);
   const newIds = new Map<number, number>();
   for (const { id } of all) if (!isFixedOid(id)) newIds.set(id, yield* editor.newObjectId());
-  const ids: IdMap = (id) => {
-    const own = enumOidOf(id);
-    return id + (newIds.get(own) ?? own) - own;
-  };
+  const ids = idMapOf((id) => newIds.get(id));
   const copy = { editor, ids, from, to };
-  yield* wait(txn.put(databaseKey(database), Buffer.from('made'), undefined));
+  yield* writeDatabaseExists(txn, database, true);
   for (const descriptor of all) {
-    yield* editor.ports.yieldIfDue();
-    const tableId = ids(descriptor.id);
-    const remapped =
-      descriptor.kind === 'overloads'
-        ? { ...descriptor, id: tableId, routineIds: descriptor.routineIds.map(ids) }
-        : kindOfDescriptor(kinds, descriptor).remap(descriptor, ids);
-    yield* wait(txn.put(to.descriptor(tableId), encodeDescriptor(remapped), undefined));
-    yield* writeGraphRows(txn, new Map(), graphRowsOf(kinds, to, remapped));
-    if (isFixedOid(tableId)) continue;
-    yield* wait(txn.bumpFence(unusedFence(tableId, descriptor.version), lock));
-    yield* writeOwningDatabase(txn, tableId, database);
+    yield* writeCopy(editor, database, remapDescriptor(kinds, descriptor, ids));
     if (descriptor.kind !== 'table') continue;
-    yield* inheritReplicaCount(editor, descriptor, tableId);
     for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
   }
   yield* copyCatalog(copy);
   return ids;
+}
+
+/** A descriptor that belongs to one database. */
+export type LocalDescriptor = Exclude<Descriptor, RolesDescriptor>;
+
+export function remapDescriptor(
+  kinds: ObjectKinds,
+  descriptor: LocalDescriptor,
+  ids: IdMap,
+): LocalDescriptor {
+  return descriptor.kind === 'overloads'
+    ? { ...descriptor, id: ids(descriptor.id), routineIds: descriptor.routineIds.map(ids) }
+    : kindOfDescriptor(kinds, descriptor).remap(descriptor, ids);
+}
+
+/**
+ * Writes a descriptor with its names, edges and fence into a new or empty database. No session can know its id, so this
+ * takes no lock and sends no cache invalidation.
+ */
+export function* writeCopy(
+  editor: SchemaEditor,
+  database: number,
+  descriptor: LocalDescriptor,
+): Steps<void> {
+  const { txn, lock, kinds } = editor.ports;
+  const { id, schema, version } = descriptor;
+  const keys = new DatabaseKeys(database);
+  yield* editor.ports.yieldIfDue();
+  yield* wait(txn.put(keys.descriptor(id), encodeDescriptor(descriptor), undefined));
+  for (const [name, entry] of nameEntriesOf(descriptor))
+    yield* wait(txn.put(keys.name(schema, name), encodeName(entry), undefined));
+  yield* writeGraphRows(txn, new Map(), graphRowsOf(kinds, keys, descriptor));
+  if (isFixedOid(id)) return;
+  yield* wait(txn.bumpFence(unusedFence(id, version), lock));
+  yield* writeOwningDatabase(txn, id, database);
+  if (descriptor.kind === 'table') yield* inheritReplicaCount(editor, descriptor, id);
+}
+
+/** Records whether a database exists. A built-in database does unless it is marked (see `databaseKey`). */
+export function* writeDatabaseExists(txn: KvTxn, database: number, exists: boolean): Steps<void> {
+  const key = databaseKey(database);
+  if (exists === database < FIRST_OBJECT_ID) yield* wait(txn.delete(key, undefined));
+  else yield* wait(txn.put(key, Buffer.from(exists ? 'made' : 'dropped'), undefined));
 }
 
 export function* dropContents(editor: SchemaEditor, database: number): Steps<void> {
@@ -114,16 +144,14 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
       yield* wait(txn.delete(key, undefined));
     }
   }
-  const key = databaseKey(database);
-  if (database < FIRST_OBJECT_ID) yield* wait(txn.put(key, Buffer.from('dropped'), undefined));
-  else yield* wait(txn.delete(key, undefined));
+  yield* writeDatabaseExists(txn, database, false);
 }
 
-function unusedFence(tableId: number, version: number): NewFence {
+export function unusedFence(tableId: number, version: number): NewFence {
   return { tableId, version, keepsReads: false, isUnused: true };
 }
 
-function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescriptor[] {
+export function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescriptor[] {
   return [primary, ...indexes];
 }
 
@@ -131,7 +159,7 @@ function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescrip
 function* storedIn(
   { ports }: SchemaEditor,
   keys: DatabaseKeys,
-): Steps<readonly Exclude<Descriptor, RolesDescriptor>[]> {
+): Steps<readonly LocalDescriptor[]> {
   const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
   const all: Descriptor[] = [];
   for (const { value } of rows) {
@@ -184,7 +212,7 @@ function rejectObjectIdColumns({ schema, name, columns }: TableDescriptor): void
   );
 }
 
-/** Copies all catalog rows except the descriptors and their edges. The version says whether the edges are complete. */
+/** Copies all catalog rows that `writeCopy` does not write. The version says whether the edges are complete. */
 function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
   const { txn } = editor.ports;
   for (const part of ['schemas', 'extensions', 'sequences', 'version'] as const) {
@@ -193,12 +221,6 @@ function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
       const copy = part === 'sequences' ? yield* editor.ports.copySequenceState(value) : value;
       yield* wait(txn.put(to.key(part, from.restOf(key)), copy, undefined));
     }
-  }
-  for (const { key, value } of yield* rowsIn(txn, from.span('names'))) {
-    yield* editor.ports.yieldIfDue();
-    const { kind, id } = decodeName(value);
-    const entry = encodeName({ kind, id: ids(id) });
-    yield* wait(txn.put(to.key('names', from.restOf(key)), entry, undefined));
   }
 
   for (const { key, value } of yield* rowsIn(txn, from.span('comments'))) {

@@ -107,8 +107,14 @@ function checkCreateDatabase(
   if (!template.isTemplate && !owns(editor, roles, template)) {
     throw denied(`permission denied to copy database "${source}"`);
   }
+  checkNewDatabase(roles, name);
+  return template;
+}
+
+/** Checks that the name is free, and that the cluster has room for another database. */
+export function checkNewDatabase(roles: RolesDescriptor, name: string): void {
   requireFreeName(roles, name);
-  if (databasesOf(roles).length < DATABASES_MAX) return template;
+  if (databasesOf(roles).length < DATABASES_MAX) return;
   const message = `a cluster can have at most ${DATABASES_MAX} databases`;
   throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
 }

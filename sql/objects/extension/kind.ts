@@ -67,3 +67,7 @@ export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
     );
   },
 };
+
+export function extensionOfMember(oid: number): string | undefined {
+  return allMembers().find((member) => member.oid === oid)?.extension;
+}

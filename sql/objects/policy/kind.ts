@@ -9,7 +9,7 @@ import { changePoliciesOf, policiesIn } from './policies.ts';
 import type { Part } from '../common-operations.ts';
 import { describeDescriptor, partOperations, withoutPart, withPart } from '../common-operations.ts';
 import { onUses } from '../references.ts';
-import { remapStoredSql } from '../remap.ts';
+import { remapStoredSql, remapPart } from '../remap.ts';
 
 export const POLICY_KIND: ObjectKind<Part<PolicyDescriptor>> = {
   ...partOperations(CLASS.policy, policiesIn),
@@ -43,7 +43,7 @@ export function policyReferences(table: TableDescriptor): Dependency[] {
 export function remapPolicies(security: RowSecurity, ids: IdMap): RowSecurity {
   const policies = security.policies.map((each) => {
     return {
-      ...each,
+      ...remapPart(each, ids),
       using: remapStoredSql(each.using, ids),
       check: remapStoredSql(each.check, ids),
     };

@@ -12,7 +12,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Part } from '../common-operations.ts';
 import { partOperations, withoutPart, withPart } from '../common-operations.ts';
 import { onOriginal, onUses } from '../references.ts';
-import { remapStoredSql } from '../remap.ts';
+import { remapStoredSql, remapPart } from '../remap.ts';
 import { onColumnsIn } from '../table/columns/kind.ts';
 import { changeTable } from '../table/partitions/inheritance-links.ts';
 import type { Triggered } from './stored-triggers.ts';
@@ -66,7 +66,8 @@ export function remapTriggers({ triggers }: Triggered, ids: IdMap): Triggered['t
   return triggers?.map((trigger) => {
     const { routine, when } = trigger;
     return {
-      ...trigger,
+      ...remapPart(trigger, ids),
+ constraint: trigger.constraint && remapPart(trigger.constraint, ids),
       routine: typeof routine === 'number' ? ids(routine) : routine,
       when: remapStoredSql(when, ids),
     };

@@ -19,7 +19,7 @@ import {
   onNamedRelations,
   onTypes,
 } from '../references.ts';
-import { remapDomain, remapFields, remapUses } from '../remap.ts';
+import { remapDomain, remapFields, remapUses, remapLabels } from '../remap.ts';
 import { requireFreeTypeName } from './user-types.ts';
 
 function describeType(editor: SchemaEditor, type: SqlType): string {
@@ -94,7 +94,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
   remap(type, ids) {
     const { domain, attributes, ranges, namedRelations } = type;
     return {
-      ...type,
+      ...remapLabels(type, ids),
       id: ids(type.id),
       domain: domain && remapDomain(domain, ids),
       attributes: attributes && remapFields(attributes, ids),

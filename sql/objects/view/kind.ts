@@ -52,7 +52,11 @@ export const VIEW_KIND: DescriptorKind<ViewDescriptor> = {
   remap: (view, ids) => ({
     ...view,
     id: ids(view.id),
-    columns: remapFields(view.columns, ids),
+    ruleOid: view.ruleOid && ids(view.ruleOid),
+    extensionOid: view.extensionOid && ids(view.extensionOid),
+    columns: remapFields(view.columns, ids).map((column) => {
+      return { ...column, defaultOid: column.defaultOid && ids(column.defaultOid) };
+    }),
     uses: view.uses && remapUses(view.uses, ids),
     triggers: remapTriggers(view, ids),
     namedRelations: view.namedRelations && remapUses(view.namedRelations, ids),

@@ -37,6 +37,7 @@ import type { MaintenanceStatement } from './ast-maintenance.ts';
 import type { DatabaseStatement } from './ast-databases.ts';
 import type { Call, Do, RoutineStatement } from './ast-routine.ts';
 import type { TextSearchStatement } from './ast-search.ts';
+import type { RestoreStatement } from './ast-restore.ts';
 
 export type Statement =
   | Query
@@ -101,6 +102,7 @@ export type Statement =
   | Do
   | Call
   | DatabaseStatement
+  | RestoreStatement
   | Unsupported;
 
 /** One statement of a Query message. Its source is `text.slice(start, end)`, without the semicolon. */

@@ -4,6 +4,7 @@
  */
 import { copyGrammar } from './commands/copy.ts';
 import { maintenanceGrammar } from './commands/maintenance.ts';
+import { restoreGrammar } from './commands/restore.ts';
 import { sessionGrammar } from './commands/session.ts';
 import { utilityGrammar } from './commands/utility.ts';
 import { changeGrammar } from './queries/change.ts';
@@ -48,6 +49,7 @@ export const STATEMENT_MODULES: readonly GrammarModule[] = [
   routineGrammar,
   schemaGrammar,
   sequenceGrammar,
+  restoreGrammar,
   sessionGrammar,
   statisticsGrammar,
   textSearchGrammar,

@@ -44,6 +44,8 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 
 export interface NewBlock {
+  /** Overrides the setting `txn_max_bytes`. */
+  readonly txnMaxBytes?: number;
   /** Defaults to the session's `default_transaction_read_only`. */
   readonly isReadOnly?: boolean | undefined;
   /**

@@ -236,10 +236,10 @@ export class SessionState implements SessionContext {
 
   #newBlock(
     isExplicit: boolean,
-    { isQuery = false, asOf, insteadOf, isReadOnly: isAskedReadOnly }: NewBlock = {},
+    { isQuery = false, asOf, insteadOf, isReadOnly: isAskedReadOnly, txnMaxBytes = this.settings.config.txnMaxBytes }: NewBlock = {},
   ): TransactionBlock {
     const { kv, catalogCache } = this.shared;
-    const { txnMaxBytes, isDefaultReadOnly } = this.settings.config;
+    const { isDefaultReadOnly } = this.settings.config;
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
     const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
     const { group } = this.advisory;

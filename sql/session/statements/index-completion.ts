@@ -16,6 +16,7 @@ import { execPorts } from '../run/execution.ts';
 import type { RunMode } from '../run/job.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import { commitBlock } from './transaction-statements.ts';
+import { buildKey } from '../../catalog/store/catalog-keys.ts';
 
 /** Interval at which the build lock is renewed, in case it was lost in a leader failure. */
 const RENEW_MS = 200;
@@ -37,7 +38,7 @@ function* isComplete(
 export function* completeIndex(ctx: SessionContext, build: NamedBuild, mode: RunMode): Steps<void> {
   const { kv } = ctx.shared;
   const { signal } = ctx;
-  const hold = new BuildLock(kv, signal, build);
+  const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId));
   try {
     yield* commitBlock(ctx);
     // The index is committed, so the statement must not be retried automatically.

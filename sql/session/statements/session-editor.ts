@@ -21,7 +21,7 @@ import { withReferentialWork } from './deferred-checks.ts';
 import { settingOf } from './setting-statements.ts';
 
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
-const ROWS_PER_OBJECT = 64;
+export const ROWS_PER_OBJECT = 64;
 
 interface EditorHooks {
   readonly note: (notice: Notice) => void;

@@ -80,6 +80,7 @@ import {
   releaseSavepoint,
   savepoint,
 } from './transaction-statements.ts';
+import { describeRestore, runRestore } from './restore-statement.ts';
 
 type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;
@@ -374,6 +375,11 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'create database': define({ ...DATABASE, inRoutine: 'top level' }),
   'alter database': DATABASE,
   'drop database': define({ ...DATABASE, inRoutine: 'top level' }),
+  restore: define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, job, mode) => runRestore(ctx, job, statement, mode),
+    describe: (_runner, _statement, prepared) => wait(describeRestore(prepared)),
+  }),
   'create schema': ddl((editor, statement) => createSchemaWith(editor, statement, applyElement)),
   'alter schema': ddl((editor, { name, owner }) => alterSchemaOwner(editor, name, owner)),
   'rename schema': ddl(renameSchema, () => 'alter schema'),

@@ -395,7 +395,8 @@ export interface SessionTxn extends KvTxn {
   tableUses(): readonly TableUse[];
   /** Returns a stable view for reading, which does not see the writes that the transaction makes after this call. */
   view(): KvReads;
-  putPacked(part: PackedPart, table: TableFence): MaybePromise<void>;
+  /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */
+  putPacked(part: PackedPart, table: TableFence, isBulk?: boolean): MaybePromise<void>;
   /**
    * Buffers packed rows like `putPacked`, in a transaction begun with `asOf`. The parts must be non-empty and in key
    * order.
@@ -610,6 +611,11 @@ export interface KvClient {
   /** Returns the current reading of this node's hybrid logical clock. */
   now(): Timestamp;
   /**
+   * Raises the cluster's clock to `ts`, so that all later snapshots and commits are at or above it. The clock never
+   * goes back, and CLOCK-4 does not limit this call, so the caller must make sure that `ts` is not far in the future.
+   */
+  advanceClock(ts: Timestamp): Promise<void>;
+  /**
    * Returns the newest closed timestamp, at which this node can serve historical reads (`BeginOptions.asOf`) from its
    * own replicas.
    */
@@ -619,8 +625,11 @@ export interface KvClient {
    * example.
    */
   uniqueInt(): bigint;
-  /** Splits the range that contains `k`, so that a range begins at `k`. Does nothing if one already does. */
-  splitAt(k: Key, signal: AbortSignal): Promise<void>;
+  /**
+   * Splits the range that contains `k`, so that a range begins at `k`. Does nothing if one already does. The two halves
+   * may be merged again only if the split `isAutomatic`.
+   */
+  splitAt(k: Key, signal: AbortSignal, isAutomatic?: boolean): Promise<void>;
   listRanges(span: Span, signal: AbortSignal): Promise<RangeInfo[]>;
   /** Estimates the bytes that one replica of a span occupies, including old versions. */
   sizeOf(span: Span): Promise<number>;

@@ -8,7 +8,8 @@
  * interrupted sweep is retried.
  *
  * The sweeper also drops indexes whose gateway failed during the backfill (see index-build.ts). An index counts as
- * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked.
+ * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked. The same
+ * rule applies to the tables of a failed restore (unpublished-tables.ts).
  */
 import { must } from '../../../../src/base/assert.ts';
 import type { NodeId } from '../../../../src/base/ids.ts';
@@ -23,6 +24,7 @@ import { GARBAGE_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { dropIfAbandoned, buildsIn } from './index-build.ts';
+import { discardIfAbandoned, loadsIn } from './unpublished-tables.ts';
 
 export interface SweeperEnv {
   readonly scheduler: { after(delayMs: number, fn: () => void): { cancel(): void } };
@@ -59,7 +61,7 @@ export class GarbageSweeper {
   readonly #dropped = new Map<Key, DropRecord>();
   /** The members that did not answer the last request. */
   #unresponsive: readonly NodeId[] = [];
-  /** The build keys of the indexes that were unfinished at the last sweep. */
+  /** The keys of the index builds and table loads that were unfinished at the last sweep. */
   #builds = new Set<Key>();
   #timer: { cancel(): void } | undefined;
   #pollCount = 0;
@@ -120,7 +122,9 @@ export class GarbageSweeper {
     const before = this.#builds;
     const builds = await buildsIn(this.#kv, this.#abort.signal);
     const keyOf = ({ tableId, indexId }: IndexBuild): Key => buildKey(tableId, indexId);
-    this.#builds = new Set(builds.map(keyOf));
+    const loads = await loadsIn(this.#kv, this.#abort.signal);
+    this.#builds = new Set([...builds.map(keyOf), ...loads]);
+    for (const key of loads) if (before.has(key)) await discardIfAbandoned(this.#kv, key);
     for (const build of builds) {
       if (before.has(keyOf(build))) await dropIfAbandoned(this.#kv, build);
     }

@@ -30,6 +30,7 @@ import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { KINDS } from '../../all-kinds.ts';
 import { ObjectIds } from '../../../ddl/object-ids.ts';
 import { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import type { Key } from '../../../../src/base/span.ts';
 
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 50;
@@ -42,8 +43,7 @@ export function* noteBuild(editor: SchemaEditor, build: IndexBuild): Steps<void>
 }
 
 /** Locks the build key until the transaction ends. Returns false if another transaction has locked it. */
-async function tryLockBuild(txn: KvTxn, build: IndexBuild): Promise<boolean> {
-  const key = buildKey(build.tableId, build.indexId);
+async function tryLockBuild(txn: KvTxn, key: Key): Promise<boolean> {
   try {
     await txn.lock([key], undefined, { ...LOCK, wait: 'nowait' });
     return true;
@@ -53,18 +53,18 @@ async function tryLockBuild(txn: KvTxn, build: IndexBuild): Promise<boolean> {
   }
 }
 
-/** Keeps the build key locked while the index is being filled. */
+/** Keeps a key locked while an index is being filled or tables are being loaded, to show that the work goes on. */
 export class BuildLock {
   readonly #kv: KvClient;
   readonly #signal: AbortSignal;
-  readonly #build: IndexBuild;
+  readonly #key: Key;
   #txn: KvTxn | undefined;
   #renewing: Promise<void> | undefined;
 
-  constructor(kv: KvClient, signal: AbortSignal, build: IndexBuild) {
+  constructor(kv: KvClient, signal: AbortSignal, key: Key) {
     this.#kv = kv;
     this.#signal = signal;
-    this.#build = build;
+    this.#key = key;
   }
 
   /**
@@ -84,7 +84,7 @@ export class BuildLock {
     for (let tries = 1; ; tries++) {
       this.#txn ??= this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#signal });
       try {
-        await tryLockBuild(this.#txn, this.#build);
+        await tryLockBuild(this.#txn, this.#key);
         return;
       } catch (error) {
         this.release();
@@ -147,11 +147,20 @@ export function buildsIn(kv: KvClient, signal: AbortSignal): Promise<readonly In
 }
 
 /** Drops the index if its build key is not locked, which means that no backfill is running. */
-export async function dropIfAbandoned(kv: KvClient, build: IndexBuild): Promise<boolean> {
+export function dropIfAbandoned(kv: KvClient, build: IndexBuild): Promise<boolean> {
+  return ifUnlocked(kv, buildKey(build.tableId, build.indexId), () => abandonIndex(kv, build));
+}
+
+/** Runs `abandon` and returns true, unless a `BuildLock` holds the key. */
+export async function ifUnlocked(
+  kv: KvClient,
+  key: Key,
+  abandon: () => Promise<unknown>,
+): Promise<boolean> {
   const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: new AbortController().signal });
   try {
-    if (!(await tryLockBuild(txn, build))) return false;
-    await abandonIndex(kv, build);
+    if (!(await tryLockBuild(txn, key))) return false;
+    await abandon();
     return true;
   } finally {
     txn.rollback();

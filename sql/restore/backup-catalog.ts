@@ -1,0 +1,158 @@
+/**
+ * Reads the catalog of a backup into memory. A restore takes only what is read here, and the rows of the indexes that
+ * these descriptors list. Dropped indexes and the rows of another restore that was running are therefore left behind.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { BackupSnapshot } from '../../src/base/kv/backups.ts';
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
+import type { Span } from '../../src/base/span.ts';
+import { pointSpan } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import { nameEntriesOf } from '../catalog/namespaces.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import type { CatalogPart } from '../catalog/store/catalog-keys.ts';
+import { DatabaseKeys, FIRST_KEYS } from '../catalog/store/catalog-keys.ts';
+import type { NameEntry } from '../catalog/store/descriptor-codec.ts';
+import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
+import { graphStateOf } from '../catalog/store/schema-version.ts';
+import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.ts';
+import { decodeComment, decodeExtension, decodeSchema } from '../catalog/store/txn-catalog.ts';
+import { SHARED_CLASSES } from '../catalog/system/oids.ts';
+import { withoutUserList } from '../ddl/older-releases.ts';
+import { withNamedRelations } from '../ddl/relation-literals.ts';
+import type { LocalDescriptor } from '../objects/database/contents.ts';
+
+export interface BackupSource {
+  readonly snapshot: BackupSnapshot;
+  /** Counts one object as processed, and yields to the event loop if the session's time slice is over. */
+  yieldIfDue(): Steps<void>;
+  /** Converts the stored state of a sequence into one that continues after all values that any node had reserved. */
+  closedSequenceState(row: Uint8Array): Uint8Array;
+}
+
+/** What all databases of a backup share. */
+export interface BackupCluster {
+  readonly roles: RolesDescriptor;
+  /** The comments on roles and databases. */
+  readonly comments: readonly CatalogComment[];
+}
+
+export class BackupDatabase {
+  readonly oid: number;
+  readonly descriptors = new Map<number, LocalDescriptor>();
+  readonly schemas: SchemaEntry[] = [];
+  readonly extensions: ExtensionEntry[] = [];
+  readonly comments: CatalogComment[] = [];
+  /** The encoded states of the sequences, by `stateId`. */
+  readonly sequenceStates = new Map<string, Uint8Array>();
+  /** The names of the indexes that were still being built, by table id. The descriptors here do not have them. */
+  readonly unfinishedIndexes = new Map<number, readonly string[]>();
+  /** True if an older release changed the schema last, so that stored SQL may lack the ids of what it names. */
+  isGraphStale = true;
+  readonly #names = new Map<string, NameEntry>();
+
+  constructor(oid: number) {
+    this.oid = oid;
+  }
+
+  entry(schema: string, name: string): NameEntry | undefined {
+    return this.#names.get(`${schema}\0${name}`);
+  }
+
+  add(descriptor: LocalDescriptor): void {
+    const { id, schema } = descriptor;
+    let usable = descriptor;
+    if (descriptor.kind === 'table' && descriptor.indexes.some(({ isBuilding }) => isBuilding)) {
+      const { indexes } = descriptor;
+      const names = indexes.flatMap(({ isBuilding, name }) => (isBuilding ? name : []));
+      this.unfinishedIndexes.set(id, names);
+      usable = { ...descriptor, indexes: indexes.filter(({ isBuilding }) => !isBuilding) };
+    }
+    this.descriptors.set(id, usable);
+    for (const [name, entry] of nameEntriesOf(usable)) this.#names.set(`${schema}\0${name}`, entry);
+  }
+}
+
+type Reader = readonly [span: Span, read: (row: KvRow) => unknown];
+
+export function* readCluster(source: BackupSource): Steps<BackupCluster> {
+  let roles = INITIAL_ROLES;
+  const comments: CatalogComment[] = [];
+  const readRoles = ({ value }: KvRow): void => {
+    const found = decodeDescriptor(value);
+    if (found.kind === 'roles') roles = found;
+  };
+  yield* readAll(source, [
+    [pointSpan(FIRST_KEYS.descriptor(ROLES_ID)), readRoles],
+    [FIRST_KEYS.span('comments'), (row) => comments.push(decodeComment(row))],
+  ]);
+  return { roles, comments: comments.filter(({ catalog }) => SHARED_CLASSES.has(catalog)) };
+}
+
+export function* readDatabases(
+  source: BackupSource,
+  oids: readonly number[],
+): Steps<BackupDatabase[]> {
+  const databases = oids.map((oid) => new BackupDatabase(oid));
+  yield* readAll(
+    source,
+    databases.flatMap((database) => readersOf(source, database)),
+  );
+  for (const database of databases) if (database.isGraphStale) yield* linkNames(source, database);
+  return databases;
+}
+
+function readersOf(source: BackupSource, database: BackupDatabase): Reader[] {
+  const keys = new DatabaseKeys(database.oid);
+  const reader = (part: CatalogPart, read: Reader[1]): Reader => [keys.span(part), read];
+  return [
+    reader('descriptors', ({ value }) => {
+      const descriptor = decodeDescriptor(value);
+      if (descriptor.kind !== 'roles') database.add(descriptor);
+    }),
+    reader('schemas', (row) => database.schemas.push(decodeSchema(keys, row))),
+    reader('extensions', (row) => database.extensions.push(decodeExtension(keys, row))),
+    reader('comments', (row) => {
+      const comment = decodeComment(row);
+      if (!SHARED_CLASSES.has(comment.catalog)) database.comments.push(comment);
+    }),
+    reader('sequences', ({ key, value }) =>
+      database.sequenceStates.set(keys.restOf(key), source.closedSequenceState(value)),
+    ),
+    reader('version', ({ value }) => (database.isGraphStale = graphStateOf(value) === 'stale')),
+  ];
+}
+
+/** Passes each row to the reader of its span, in one pass over the backup. */
+function* readAll(source: BackupSource, given: readonly Reader[]): Steps<void> {
+  const readers = given.toSorted(([a], [b]) => (a.start < b.start ? -1 : 1));
+  const cursor = source.snapshot.read(readers.map(([span]) => span));
+  try {
+    let at = 0;
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      while (must(readers[at])[0].end <= rows.key(0)) at++;
+      const [, read] = must(readers[at]);
+      for (let i = 0; i < rows.count; i++) {
+        yield* source.yieldIfDue();
+        read({ key: rows.key(i), value: rows.value(i) });
+      }
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
+/** Records the relations that defaults and checks name, which an older release does not do. */
+function* linkNames(source: BackupSource, database: BackupDatabase): Steps<void> {
+  const names = {
+    nameInTxn: (schema: string, name: string) => wait(database.entry(schema, name)),
+    hasDropped: () => false,
+  };
+  for (const [id, stored] of database.descriptors) {
+    yield* source.yieldIfDue();
+    const linked = yield* withNamedRelations(names, withoutUserList(stored), undefined);
+    if (linked.kind !== 'roles') database.descriptors.set(id, linked);
+  }
+}

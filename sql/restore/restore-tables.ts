@@ -1,0 +1,218 @@
+/** RESTORE TABLE: restores tables into the session's database, beside the objects that are there. */
+import { must } from '../../src/base/assert.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { Ownable, TableDescriptor } from '../catalog/descriptors.ts';
+import { mayNameRelations, withRelationRenamed } from '../catalog/named-relations.ts';
+import { nameEntriesOf } from '../catalog/namespaces.ts';
+import { rolesIn } from '../catalog/roles/databases.ts';
+import { ownedObject } from '../catalog/roles/role-privileges.ts';
+import type { OwnedObject } from '../catalog/roles/roles-descriptor.ts';
+import { embeddedCopyOf } from '../catalog/routines/called-routines.ts';
+import { decodeDescriptor, encodeDescriptor } from '../catalog/store/descriptor-codec.ts';
+import type { ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.ts';
+import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
+import { typeOfDescriptor } from '../catalog/types/row-types.ts';
+import { kindOfDescriptor, referencesOf } from '../ddl/object-kind.ts';
+import type { SchemaEditor } from '../ddl/schema-editor.ts';
+import { extensionOfFunction } from '../functions/extension-functions.ts';
+import { createExtension } from '../objects/extension/extensions.ts';
+import { extensionOfMember } from '../objects/extension/kind.ts';
+import { withObject } from '../objects/role/owners.ts';
+import { addRoutine } from '../objects/routine/stored-routines.ts';
+import type { RestoredTable } from '../parser/ast/ast-restore.ts';
+import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { typeReplacer } from '../types/user-types.ts';
+import type { BackupDatabase } from './backup-catalog.ts';
+import { mapNodes } from './descriptor-nodes.ts';
+import { LiveForeignKeys } from './live-foreign-keys.ts';
+import { LiveObjects } from './live-objects.ts';
+import { storesOids } from './oid-values.ts';
+import type { Restore, RestorePlan, TableLoad } from './restore-plan.ts';
+import type { RoleMap } from './role-map.ts';
+import { rolesByName } from './role-map.ts';
+import { withNewNames } from './table-names.ts';
+import type { Needed } from './table-selection.ts';
+import { findNeeded, selectTables } from './table-selection.ts';
+
+export interface TablesRequest {
+  readonly source: BackupDatabase;
+  readonly tables: readonly RestoredTable[];
+  readonly dropsForeignKeys: boolean;
+}
+
+/** The objects to create, by their new ids. */
+type Objects = Map<number, Ownable>;
+
+export function* planTables(
+  editor: SchemaEditor,
+  restore: Restore,
+  { source, tables: wanted, dropsForeignKeys }: TablesRequest,
+): Steps<RestorePlan> {
+  const { ids } = restore;
+  const live = new LiveObjects(editor, source);
+  const roles = rolesByName(restore, yield* editor.rolesInTxn(), editor.ports.user.oid);
+  const selected = selectTables(editor, restore, source, wanted);
+  const needed = yield* findNeeded(editor, source, selected.tables, live);
+  const named = [...(yield* withNewNames(editor, selected, needed.created)).values()];
+  const extensions = yield* missingExtensions(editor, source, named);
+  const schemas = yield* missingSchemas(editor, { restore, source, roles }, [
+    ...named,
+    ...extensions,
+  ]);
+  if ([...selected.tables.values()].some(storesOids)) yield* live.noteNamesakes(ids);
+
+  // The type of an extension is created with the extension.
+  const stored = named.filter(({ id }) => !isFixedOid(id)).map((each) => roles.descriptor(each));
+  const others = schemas.map(({ entry }) => entry.oid);
+  const reused = liveIdsOf(source, needed);
+  const renumbered = (yield* ids.renumber(editor, stored, { others, reused })) as Ownable[];
+  const objects: Objects = new Map(renumbered.map((each) => [each.id, each]));
+  yield* updateReferences(editor, restore, objects, needed);
+
+  const keys = new LiveForeignKeys(editor, restore, dropsForeignKeys);
+  const from = { source, live, isRestored: (id: number) => selected.tables.has(id) };
+  const tables: TableLoad[] = [];
+  for (const before of selected.tables.values()) {
+    const planned = must(objects.get(ids.of(before.id))) as TableDescriptor;
+    yield* editor.requireNoTypeNamed(planned.schema, planned.name);
+    tables.push({ before, after: yield* keys.resolve({ before, after: planned }, from) });
+  }
+  return {
+    tables,
+    *publish() {
+      for (const { after } of tables) yield* keys.verify(after);
+      const published = tables.map(({ after }) => keys.withoutViolated(after));
+      for (const table of published) objects.set(table.id, table);
+      for (const { entry, owned } of schemas) {
+        yield* editor.catalog.writeSchema({ ...entry, oid: ids.of(entry.oid) });
+        yield* editor.writeRoles(withObject(yield* editor.rolesInTxn(), owned));
+      }
+      for (const { name, schema } of extensions) {
+        const defaults = { version: undefined, ifNotExists: false, position: 0 };
+        yield* createExtension(editor, { kind: 'create extension', name, schema, ...defaults });
+      }
+      yield* writeObjects(editor, source, objects);
+      for (const table of published) yield* keys.register(table);
+    },
+  };
+}
+
+/** Maps the ids of the reused objects to their live ids. Stored SQL may also refer to a table's primary key. */
+function liveIdsOf(source: BackupDatabase, { reused }: Needed): Map<number, number> {
+  const ids = new Map<number, number>();
+  for (const [id, live] of reused) {
+    ids.set(id, live.id);
+    const stored = source.descriptors.get(id);
+    if (stored?.kind !== 'table' || live.kind !== 'table') continue;
+    const [had, has] = [stored.primary.constraintOid, live.primary.constraintOid];
+    if (had !== undefined && has !== undefined) ids.set(had, has);
+  }
+  return ids;
+}
+
+/** Updates what descriptors repeat about other objects: the names of relations, and copies of types and functions. */
+function* updateReferences(
+  { ports }: SchemaEditor,
+  { ids }: Restore,
+  objects: Objects,
+  { reused, embedded }: Needed,
+): Steps<void> {
+  for (const [id, object] of objects) {
+    if (!mayNameRelations(object)) continue;
+    let holder = object;
+    for (const { relationId } of object.namedRelations ?? []) {
+      const relation = objects.get(relationId);
+      if (relation !== undefined) holder = withRelationRenamed(holder, relation);
+    }
+    objects.set(id, holder);
+  }
+  const live = new Map(Array.from(reused.values(), (each) => [each.id, each]));
+  const replacers = [...reused.values()].flatMap((each) => {
+    const type = typeOfDescriptor(each);
+    return type === undefined ? [] : typeReplacer(type);
+  });
+  // A restored type may embed a reused one, so the restored types are replaced first.
+  for (const id of embedded) {
+    const type = typeOfDescriptor(objects.get(ids.of(id)));
+    if (type !== undefined) replacers.unshift(typeReplacer(type));
+  }
+  const current = (node: object): object => {
+    if ('modifier' in node && 'oid' in node)
+      return replacers.reduce((type, replace) => replace(type), node as SqlType);
+    const isCopy = 'kind' in node && 'id' in node;
+    const found = live.get(Number(isCopy ? node.id : 'routine' in node && node.routine));
+    if (found?.kind !== 'routine') return node;
+    // A trigger records the oldest version of its function that may run.
+    return isCopy ? embeddedCopyOf(found) : { ...node, routineVersion: found.version };
+  };
+  for (const [id, object] of objects) {
+    yield* ports.yieldIfDue();
+    // Decoding gives the form that all other nodes will have, in which built-in types are shared objects.
+    objects.set(id, decodeDescriptor(encodeDescriptor(mapNodes(object, current))) as Ownable);
+  }
+}
+
+/** Returns the extensions of the backup that are not installed, and whose types, classes or functions are used. */
+function* missingExtensions(
+  { ports }: SchemaEditor,
+  source: BackupDatabase,
+  objects: readonly Ownable[],
+): Steps<ExtensionEntry[]> {
+  const installed = new Set((yield* ports.catalog.extensions()).map(({ name }) => name));
+  const missing = source.extensions.filter(({ name }) => !installed.has(name));
+  const used = new Set<string | undefined>();
+  for (const object of missing.length === 0 ? [] : objects) {
+    yield* ports.yieldIfDue();
+    for (const [name, id] of TYPES_OF_EXTENSIONS) if (id === object.id) used.add(name);
+    for (const { to } of referencesOf(ports.kinds, object))
+      if (to.kind === 'extension member') used.add(extensionOfMember(to.id));
+    // Calls of built-in functions have no edges. A false match only installs an extension that the backup had.
+    const text = Buffer.from(encodeDescriptor(object)).toString('latin1');
+    for (const [, name = ''] of text.matchAll(/\b(\w+)\(/g)) used.add(extensionOfFunction(name));
+  }
+  return missing.filter(({ name }) => used.has(name));
+}
+
+function* missingSchemas(
+  editor: SchemaEditor,
+  { restore, source, roles }: { restore: Restore; source: BackupDatabase; roles: RoleMap },
+  objects: readonly { readonly schema: string }[],
+): Steps<{ entry: SchemaEntry; owned: OwnedObject }[]> {
+  const missing = [];
+  for (const name of new Set(objects.map(({ schema }) => schema))) {
+    if (yield* editor.catalog.hasSchema(name)) continue;
+    const entry = withBuiltInSchemas(source.schemas).find((each) => each.name === name);
+    // AS can name a schema that the backup lacks too.
+    if (entry === undefined) yield* editor.requireSchema(name);
+    const owned = ownedObject(rolesIn(restore.cluster.roles, source.oid), 'n', name);
+    missing.push({ entry: must(entry), owned: roles.owned(owned) });
+  }
+  return missing;
+}
+
+function* writeObjects(editor: SchemaEditor, source: BackupDatabase, objects: Objects): Steps<void> {
+  const { txn, catalog, kinds, unsettled } = editor.ports;
+  // Writing a descriptor looks up the relations that its defaults name, so all names come first.
+  for (const object of objects.values()) {
+    for (const [name, entry] of nameEntriesOf(object))
+      yield* editor.takeName(object.schema, name, entry);
+  }
+  for (const object of objects.values()) {
+    if (object.kind === 'routine') yield* addRoutine(editor, object);
+    else if (object.kind === 'sequence') {
+      // The live sequence of which this is a copy may still use the old `stateId`.
+      const stateId = editor.newStateId();
+      const state = source.sequenceStates.get(object.stateId);
+      yield* editor.write({ ...object, stateId });
+      if (state !== undefined) yield* wait(txn.put(catalog.keys.sequence(stateId), state, undefined));
+    } else yield* editor.write(object);
+  }
+  for (const id of source.isGraphStale ? objects.keys() : []) {
+    const written = must(yield* editor.descriptor(id)) as Ownable;
+    yield* kindOfDescriptor(kinds, written).upgrade(editor, written);
+  }
+  // Restored children already have all that they inherit.
+  for (const id of objects.keys()) unsettled.delete(id);
+}

@@ -1,0 +1,157 @@
+/**
+ * Runs a restore in three steps: it checks the statement against the live catalog, loads the rows under ids that no
+ * descriptor has yet, and publishes all descriptors in one transaction. If any step fails, the loaded rows are
+ * discarded (unpublished-tables.ts).
+ */
+import { must } from '../../src/base/assert.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { Key } from '../../src/base/span.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import { TICKS_PER_MS, addMs } from '../../src/base/timestamp.ts';
+import { databasesOf } from '../catalog/roles/databases.ts';
+import { loadKey } from '../catalog/store/catalog-keys.ts';
+import type { ObjectIds } from '../ddl/object-ids.ts';
+import type { SchemaEditor } from '../ddl/schema-editor.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { indexesOf } from '../objects/database/contents.ts';
+import type { SweeperEnv } from '../objects/table/indexes/garbage-sweeper.ts';
+import {
+  beginLoad,
+  discardLoad,
+  endLoad,
+  loadLock,
+} from '../objects/table/indexes/unpublished-tables.ts';
+import type { RestoreTarget } from '../parser/ast/ast-restore.ts';
+import type { BackupSource } from './backup-catalog.ts';
+import { readCluster, readDatabases } from './backup-catalog.ts';
+import { NewIds } from './new-ids.ts';
+import { planCluster } from './restore-cluster.ts';
+import { databaseInBackup, planDatabase } from './restore-database.ts';
+import type { Restore, RestorePlanner, TableLoad } from './restore-plan.ts';
+import { planTables } from './restore-tables.ts';
+import type { Loaded } from './row-loader.ts';
+import { loadRows, loadWasDiscarded } from './row-loader.ts';
+
+/** How far a backup may be ahead of the cluster's clock. The clock is raised to it, and cannot be set back. */
+const AHEAD_MAX_MS = 3_600_000;
+/** Hidden row ids can run ahead of the clock from which they are derived. */
+const CLOCK_MARGIN_MS = 1000;
+/** The interval at which the load's lock is renewed, in case it was lost in a leader failure. */
+const RENEW_MS = 2000;
+
+export interface RestorePorts extends BackupSource, SweeperEnv {
+  readonly kv: KvClient;
+  readonly objectIds: ObjectIds;
+  readonly signal: AbortSignal;
+  pause(): Promise<void>;
+  /** Runs `work` in a transaction and commits it. It is called again after a conflict. */
+  inTransaction(work: (editor: SchemaEditor) => Steps<void>): Steps<void>;
+}
+
+export interface RestoreRequest {
+  readonly target: RestoreTarget;
+  /** The database of the backup in which RESTORE TABLE looks for its tables. */
+  readonly database: string;
+  readonly dropsForeignKeys: boolean;
+  /** The restored time, for messages. */
+  readonly time: string;
+}
+
+export interface Restored extends Loaded {
+  readonly tableCount: number;
+  readonly notices: ReadonlySet<string>;
+}
+
+export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Steps<Restored> {
+  const { kv, snapshot } = ports;
+  const clockTarget = clockTargetOf(kv.now(), snapshot.endTs);
+  const ids = new NewIds(ports.objectIds);
+  const notices = new Set<string>();
+  const restore = { cluster: yield* readCluster(ports), ids, time: request.time, notices };
+  const plan = yield* plannerOf(ports, restore, request);
+  let tables: readonly TableLoad[] = [];
+  yield* ports.inTransaction(function* (editor) {
+    ({ tables } = yield* plan(editor));
+  });
+  if (clockTarget !== undefined) yield* wait(kv.advanceClock(clockTarget));
+
+  const indexes = tables.flatMap(({ after }) =>
+    indexesOf(after).map(({ id }) => ({ tableId: after.id, indexId: id })),
+  );
+  const key = loadKey(indexes[0]?.tableId ?? (yield* wait(ports.objectIds.next())));
+  const release = keepLocked(ports, key);
+  try {
+    yield* wait(beginLoad(kv, ports.signal, key, indexes));
+    const loaded = yield* loadRows({ ...ports, ids }, tables);
+    yield* ports.inTransaction(function* (editor) {
+      notices.clear();
+      if ((yield* wait(endLoad(editor.ports.txn, key))) === undefined) throw loadWasDiscarded();
+      yield* (yield* plan(editor)).publish();
+    });
+    return { ...loaded, tableCount: tables.length, notices };
+  } catch (error) {
+    // This does nothing if an ambiguous commit has published the tables. If it fails, the garbage sweeper repeats it.
+    yield* wait(discardLoad(kv, key).catch(ignoreKvError));
+    throw error;
+  } finally {
+    release();
+  }
+}
+
+function* plannerOf(
+  ports: RestorePorts,
+  restore: Restore,
+  { target, database: name, dropsForeignKeys }: RestoreRequest,
+): Steps<RestorePlanner> {
+  if (target.kind === 'cluster') {
+    const oids = databasesOf(restore.cluster.roles).map(({ oid }) => oid);
+    const sources = yield* readDatabases(ports, oids);
+    return (editor) => planCluster(editor, restore, sources);
+  }
+  const database = databaseInBackup(restore, target.kind === 'database' ? target.name : name);
+  const source = must((yield* readDatabases(ports, [database.oid]))[0]);
+  if (target.kind === 'tables')
+    return (editor) => planTables(editor, restore, { source, tables: target.tables, dropsForeignKeys });
+  const oid = yield* wait(ports.objectIds.next());
+  const wanted = { database, source, oid, name: target.newName ?? target.name };
+  return (editor) => planDatabase(editor, restore, wanted);
+}
+
+/** Returns the time to which the clock must rise so that timestamps and hidden row ids do not repeat, if it must. */
+function clockTargetOf(now: Timestamp, endTs: Timestamp): Timestamp | undefined {
+  if (endTs <= now) return undefined;
+  if (endTs <= addMs(now, AHEAD_MAX_MS)) return addMs(endTs, CLOCK_MARGIN_MS);
+  const minutes = Math.round((endTs - now) / TICKS_PER_MS / 60_000);
+  throw new SqlError(
+    SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
+    `the backup ends ${minutes} minutes after the current time of this cluster`,
+    { hint: 'Correct the clocks of the nodes. A backup may be at most one hour ahead of them.' },
+  );
+}
+
+/** Holds the lock that keeps the garbage sweeper from discarding the load. Returns a function that releases it. */
+function keepLocked({ kv, scheduler }: RestorePorts, key: Key): () => void {
+  const abort = new AbortController();
+  const lock = loadLock(kv, abort.signal, key);
+  let timer: { cancel(): void } | undefined;
+  const renew = async (): Promise<void> => {
+    // A failed renewal is repeated. At worst the sweeper discards the load, and the restore fails.
+    await lock.renew().catch(() => undefined);
+    if (abort.signal.aborted) lock.release();
+    else timer = scheduler.after(RENEW_MS, () => void renew());
+  };
+  void renew();
+  return () => {
+    timer?.cancel();
+    abort.abort();
+    lock.release();
+  };
+}
+
+function ignoreKvError(error: unknown): void {
+  if (!(error instanceof KvError)) throw error;
+}

@@ -1,0 +1,82 @@
+/**
+ * Restores the rows of tables that store OIDs (oid-values.ts). Their keys, their index entries and even their partition
+ * may change with the OIDs, so these rows are decoded and encoded again. All other rows are copied as bytes.
+ */
+import type { KvRow } from '../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
+import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
+import type { IdMap } from '../ddl/object-kind.ts';
+import { notSupported } from '../errors/sql-error.ts';
+import { satisfiesPartitionConstraint } from '../exec/tables/partition-routes.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
+import type { Row } from '../types/datum.ts';
+import type { NewIds } from './new-ids.ts';
+import { mapOids } from './oid-values.ts';
+import type { TableLoad } from './restore-plan.ts';
+
+/** A row or an index entry, with the table that it belongs to. */
+export interface TableEntry extends KvRow {
+  readonly tableId: number;
+}
+
+export class RowTranslator {
+  readonly #ids: NewIds;
+  readonly #newRowId: () => bigint;
+  /** The partitions that store rows, by the id of the root of their tree. */
+  readonly #leaves = new Map<number | undefined, TableDescriptor[]>();
+
+  constructor(ids: NewIds, tables: readonly TableLoad[], newRowId: () => bigint) {
+    this.#ids = ids;
+    this.#newRowId = newRowId;
+    for (const { after } of tables) {
+      const root = rootOf(after);
+      if (root === undefined || isPartitioned(after)) continue;
+      if (!this.#leaves.has(root)) this.#leaves.set(root, []);
+      this.#leaves.get(root)?.push(after);
+    }
+  }
+
+  /** Returns the new rows and all their index entries. */
+  *translate({ before, after }: TableLoad, stored: readonly KvRow[]): Steps<TableEntry[]> {
+    const rows = stored.map((each) => codecOf(before).readRow(each));
+    const mapped = (row: Row, ids: IdMap): Row =>
+      before.columns.map(({ type }, i) => mapOids(type, row[i] ?? null, ids));
+    const seen = new Set<number>();
+    for (const row of rows) mapped(row, (id) => (seen.add(id), id));
+    yield* this.#ids.reserve(seen);
+    return rows.flatMap((each) => {
+      const translated = codecOf(after).withGenerated(mapped(each, this.#ids.ofValue));
+      const [table, row] = this.#placed(after, translated);
+      const codec = codecOf(table);
+      const pieces = codec.primaryPieces(row);
+      return [
+        { key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) },
+        ...codec.indexes.flatMap((index) => index.entries(row, pieces)),
+      ].map(({ key, value }) => ({ key, value, tableId: table.id }));
+    });
+  }
+
+  /** Returns the partition that the row belongs to now, and the row in its layout. */
+  #placed(table: TableDescriptor, row: Row): [TableDescriptor, Row] {
+    if (satisfiesPartitionConstraint(table, row)) return [table, row];
+    for (const leaf of this.#leaves.get(rootOf(table)) ?? []) {
+      const moved = leaf.columns.map(({ name, isHidden }) => {
+        const at = table.columns.findIndex((each) => each.name === name && each.isHidden === isHidden);
+        return at < 0 ? this.#newRowId() : (row[at] ?? null);
+      });
+      // A unique index of a single partition says nothing about the rows of the others.
+      const isOwnKey = namedIndexes(leaf).some((each) => each.isUnique && !each.parentOid);
+      if (!isOwnKey && satisfiesPartitionConstraint(leaf, moved)) return [leaf, moved];
+    }
+    throw notSupported(
+      `cannot restore table "${table.name}" because a row fits no partition with its new OIDs`,
+      'Restored objects get new OIDs, and this table is partitioned by such a value.',
+    );
+  }
+}
+
+function rootOf({ family }: TableDescriptor): number | undefined {
+  return family?.places?.at(-1)?.parentId;
+}

@@ -1,0 +1,128 @@
+/** The session's part of RESTORE: the checks of where and by whom it may run, its transactions and its result. */
+import { must } from '../../../src/base/assert.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { Yielder } from '../../exec/operator.ts';
+import type { RestoreStatement } from '../../parser/ast/ast-restore.ts';
+import type { RestorePorts } from '../../restore/restore.ts';
+import { restoreFrom } from '../../restore/restore.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
+import { INT8, TEXT, TIMESTAMPTZ } from '../../types/sql-type.ts';
+import { encodeText } from '../../types/text-format.ts';
+import { asOfTimestamp } from '../run/as-of-time.ts';
+import { execPorts } from '../run/execution.ts';
+import type { Job, RunMode } from '../run/job.ts';
+import type { PreparedStatement } from '../run/prepared-statement.ts';
+import { decodeState, encodeState } from '../sequences/sequence-numbers.ts';
+import type { PreparedDescription } from '../session-api.ts';
+import { microsOfTimestamp } from '../session-env.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { BackupOptions, requireBackups } from './backup-access.ts';
+import { insideTransactionBlock } from './block-checks.ts';
+import { runSchemaChange } from './schema-changes.ts';
+import { ROWS_PER_OBJECT } from './session-editor.ts';
+import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
+
+const TAG = 'RESTORE';
+/** How often a catalog transaction of a restore is tried. Failing it means loading all rows again. */
+const TRIES_MAX = 20;
+
+const COLUMNS: readonly ResultColumn[] = [
+  { name: 'restored_to', type: TIMESTAMPTZ, tableId: 0, columnNumber: 0 },
+  { name: 'tables', type: INT8, tableId: 0, columnNumber: 0 },
+  { name: 'rows', type: INT8, tableId: 0, columnNumber: 0 },
+  { name: 'bytes', type: INT8, tableId: 0, columnNumber: 0 },
+];
+
+/** Only AS OF SYSTEM TIME can have parameters, and it reads text as a time or an interval. */
+export function describeRestore({ parsed, declaredTypes }: PreparedStatement): PreparedDescription {
+  const length = Math.max(parsed?.parameterCount ?? 0, declaredTypes.length);
+  return {
+    columns: COLUMNS,
+    parameterTypes: Array.from({ length }, (_, i) => declaredTypes[i] ?? TEXT),
+  };
+}
+
+export function* runRestore(
+  ctx: SessionContext,
+  job: Job,
+  { target, location, asOf: clause, options: given }: RestoreStatement,
+  mode: RunMode,
+): Steps<string> {
+  const backups = requireBackups(ctx, TAG);
+  // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
+  if (ctx.block !== undefined || (!mode.isAlone && job.portal === undefined))
+    throw insideTransactionBlock(TAG);
+  const names = target.kind === 'tables' ? (['key', 'database', 'drop_foreign_keys'] as const) : (['key'] as const);
+  const options = new BackupOptions<(typeof names)[number]>(TAG, given, names);
+  const { shared, signal } = ctx;
+  const database =
+    options.text('database') ?? must(databaseWithOid(ctx.roles, shared.catalogCache.database)).name;
+  const dropsForeignKeys = options.flag('drop_foreign_keys');
+  const parameterTypes = job.prepared ? describeRestore(job.prepared).parameterTypes : [];
+  const asOf = clause && asOfTimestamp(ctx, clause, { ...job, parameterTypes });
+
+  const snapshot = yield* wait(backups.open(location, { asOf, key: options.text('key'), signal }));
+  try {
+    mode.pin();
+    const micros = microsOfTimestamp(snapshot.ts);
+    const time = encodeText(TIMESTAMPTZ, micros, ctx.settings.config.format);
+    const yielder = new Yielder(execPorts(ctx));
+    const ports: RestorePorts = {
+      kv: shared.kv,
+      objectIds: shared.objectIds,
+      scheduler: shared.env.scheduler,
+      snapshot,
+      signal,
+      pause: ctx.pause,
+      yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
+      closedSequenceState(row) {
+        const { last, isCalled } = decodeState(row);
+        return encodeState({ last, isCalled, takeId: undefined });
+      },
+      inTransaction: (work) => inTransaction(ctx, job, mode, work),
+    };
+    const restored = yield* restoreFrom(ports, { target, database, dropsForeignKeys, time });
+    for (const message of restored.notices)
+      ctx.notice(mode.sink, { severity: 'NOTICE', sqlState: '00000', message });
+    let rows = 0;
+    for (const [tableId, count] of restored.rows) {
+      // Automatic ANALYZE learns of the rows in this way.
+      shared.changes.add(tableId, count);
+      rows += count;
+    }
+    mode.sink.columns(COLUMNS);
+    yield* wait(mode.sink.row([micros, ...[restored.tableCount, rows, restored.bytes].map(BigInt)]));
+    return TAG;
+  } finally {
+    snapshot.close();
+  }
+}
+
+function* inTransaction(
+  ctx: SessionContext,
+  job: Job,
+  mode: RunMode,
+  work: (editor: SchemaEditor) => Steps<void>,
+): Steps<void> {
+  const apply = (editor: SchemaEditor): Steps<void> => {
+    // The user may have lost the privilege while the rows were being loaded.
+    requireBackups(ctx, TAG);
+    return work(editor);
+  };
+  for (let tries = 1; ; tries++) {
+    ctx.beginBlock(false, { txnMaxBytes: Infinity });
+    try {
+      yield* runSchemaChange(ctx, job, mode, { tag: TAG, apply, allowsParameters: true });
+      return yield* commitBlock(ctx);
+    } catch (error) {
+      yield* rollBackAndWait(ctx);
+      const isKnown = error instanceof KvError || error instanceof SqlError;
+      if (!isKnown || error.retry === 'never' || tries >= TRIES_MAX) throw error;
+    }
+  }
+}
