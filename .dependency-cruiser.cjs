@@ -108,8 +108,18 @@ module.exports = {
     },
     only(
       'storage',
-      '^storage/',
+      '^storage/(?!backup/)',
       `^(${BASICS}|src/base/env/|storage/|node_modules/(classic-level|@types)|zlib$)`,
+    ),
+    only(
+      'backup-format',
+      '^storage/backup/',
+      `^(${BASICS}|src/base/(env/object-store|kv/(backups|keyspace))\\.ts|storage/backup/|node_modules/@types|crypto$)`,
+    ),
+    only(
+      'backup-jobs',
+      '^src/app/backup/',
+      '^(src/(base/(?!env/node/)|app/backup/)|storage/backup/|sql/catalog/store/catalog-keys\\.ts|node_modules/@types)',
     ),
     {
       name: 'one-home-of-classic-level',
@@ -157,7 +167,7 @@ module.exports = {
     only(
       'sim',
       '^src/app/sim/',
-      '^(src/(base/(?!env/node/)|app/(check/|node/|sim/|console/[^/]+$))|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
+      '^(src/(base/(?!env/node/)|app/(backup/|check/|node/|sim/|console/[^/]+$))|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
     ),
     only(
       'import',

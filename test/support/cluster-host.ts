@@ -52,6 +52,7 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
   const sessionEnv: SessionEnv = { ...env, clock };
   const factory = new SqlSessionFactory(must(cluster.kv(id)), sessionEnv, {
     planner: new Planner(),
+    backups: cluster.at(id).node?.backups,
   });
   let processId = 100;
   const open: ScriptHost['open'] = (database = 'quorate') =>

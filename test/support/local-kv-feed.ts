@@ -28,7 +28,15 @@ export class LocalFeed implements KvFeed {
       if (this.#isClosed || signal.aborted) throw new KvError('cancelled', 'the feed was closed');
       this.#upTo = this.#kv.now();
       if (this.#upTo <= this.#resolved) {
-        await new Promise<void>((resolve) => this.#kv.after(POLL_MS, resolve));
+        await new Promise<void>((resolve) => {
+          const wake = (): void => {
+            timer.cancel();
+            this.#kv.commitWaiters.delete(wake);
+            resolve();
+          };
+          const timer = this.#kv.after(POLL_MS, wake);
+          this.#kv.commitWaiters.add(wake);
+        });
         continue;
       }
       this.#waiting = spans

@@ -101,6 +101,8 @@ export class LocalKv implements KvClient, LocalStore {
     },
     vacuum: () => Promise.resolve(),
   };
+  /** Feeds that are waiting. Virtual time may stand still, so a commit has to wake them. */
+  readonly commitWaiters = new Set<() => void>();
   readonly holds = new Set<LocalAdvisoryLock>();
   readonly #options: LocalKvOptions;
   /** The versions of each key, oldest first. No list is empty. */
@@ -414,6 +416,7 @@ export class LocalKv implements KvClient, LocalStore {
   ): Timestamp {
     const ts = (this.now() + 1) as Timestamp;
     this.#clock = ts;
+    for (const wake of this.commitWaiters) wake();
     for (const [key, value] of writes) {
       const versions = this.#versions.get(key);
       if (versions === undefined) this.#versions.set(key, [{ ts, value }]);

@@ -18,6 +18,7 @@ import { Planner } from '../../sql/plan/planner.ts';
 import type { ClientRules } from '../../sql/session/session-api.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { LocalKv } from './local-kv.ts';
+import { memoryBackups } from './memory-backups.ts';
 
 export interface LocalServer {
   readonly port: number;
@@ -58,8 +59,10 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
     after: (delayMs, fn) => nodeScheduler.after(delayMs, fn),
     wallMs: () => nodeClock.wallMs(),
   });
+  const backups = memoryBackups(kv, env);
   const sessions = new SqlSessionFactory(kv, env, {
     planner: new Planner(),
+    backups,
     ...(clientRules && { clientRules }),
     ...(databases && { databases }),
   });
@@ -79,7 +82,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
     sessions,
     kv,
     accept: (socket) => server.accept(socket),
-    close: () => server.close(),
+    close: () => backups.stop().then(() => server.close()),
   };
 }
 

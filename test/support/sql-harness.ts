@@ -8,6 +8,8 @@ import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { LocalKvOptions } from './local-kv.ts';
 import { LocalKv } from './local-kv.ts';
+import type { MemoryStores } from '../../src/app/sim/memory-stores.ts';
+import { memoryBackups } from './memory-backups.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { SessionFactoryOptions } from '../../sql/session/session-factory.ts';
 import type { Backups } from '../../src/base/kv/backups.ts';
@@ -68,18 +70,24 @@ export interface Harness {
   readonly time: VirtualTime;
   readonly factory: SqlSessionFactory;
   readonly counters: Counters;
+  readonly backups: Backups;
   open(parameters?: ReadonlyMap<string, string>, database?: string): Promise<Session>;
   readonly fatal: SqlError[];
 }
 
-export function makeHarness(options: LocalKvOptions = {}, planner?: Planner): Harness {
+/** Harnesses that get the same `stores` can restore each other's backups. */
+export function makeHarness(
+  options: LocalKvOptions = {},
+  planner?: Planner,
+  stores?: MemoryStores,
+): Harness {
   const time = new VirtualTime();
   const kv = new LocalKv({
     after: (delayMs, fn) => time.after(delayMs, fn),
     wallMs: () => START_UNIX_MS + time.nowMs,
     ...options,
   });
-  return harnessOver(kv, time, undefined, planner);
+  return harnessOver(kv, time, undefined, planner, memoryBackups(kv, virtualEnv(time), stores));
 }
 
 /** Returns a harness on an existing store, with empty caches, like a node that has just started. */
@@ -88,10 +96,14 @@ export function harnessOver(
   time: VirtualTime,
   memory = new NodeMemory(),
   planner = new Planner(),
-  backups?: Backups,
+  backups: Backups = memoryBackups(kv, virtualEnv(time)),
 ): Harness {
   const counters = new Counters();
-  const factory = new SqlSessionFactory(kv, virtualEnv(time, counters), { planner, memory, backups });
+  const factory = new SqlSessionFactory(kv, virtualEnv(time, counters), {
+    planner,
+    memory,
+    backups,
+  });
   const fatal: SqlError[] = [];
   let processId = 100;
   return {
@@ -99,6 +111,7 @@ export function harnessOver(
     time,
     factory,
     counters,
+    backups,
     fatal,
     open: (parameters = new Map(), database = 'quorate') =>
       factory.open({

@@ -3,6 +3,7 @@
  * conventions are those of `ast.ts`. A PostgreSQL statement that Quorate does not implement becomes an `Unsupported`
  * node, so that it fails with 0A000 instead of a syntax error.
  */
+import type { BackupStatement } from './ast-backup.ts';
 import type { RowStatement, Truncate } from './ast-change.ts';
 import type { PolicyStatement } from './ast-policy.ts';
 import type { RoleStatement } from './ast-roles.ts';
@@ -66,6 +67,7 @@ export type Statement =
   | AlterRangeTransfer
   | AlterNode
   | AlterCluster
+  | BackupStatement
   | ShowNodes
   | ShowRanges
   | Begin

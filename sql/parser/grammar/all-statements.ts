@@ -2,6 +2,7 @@
  * The grammar modules that define statements. Their order does not matter. A module that only provides rules for other
  * modules is not listed, because it is added when it is first used.
  */
+import { backupGrammar } from './commands/backup.ts';
 import { copyGrammar } from './commands/copy.ts';
 import { maintenanceGrammar } from './commands/maintenance.ts';
 import { restoreGrammar } from './commands/restore.ts';
@@ -32,6 +33,7 @@ import type { GrammarModule } from './parser.ts';
 
 export const STATEMENT_MODULES: readonly GrammarModule[] = [
   alterTableGrammar,
+  backupGrammar,
   changeGrammar,
   clusterGrammar,
   collationGrammar,

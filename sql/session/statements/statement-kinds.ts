@@ -47,6 +47,17 @@ import { explainOptions } from '../run/explain-options.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
 import type { PreparedDescription } from '../session-api.ts';
+import {
+  BACKUP_COLUMNS,
+  INTERVAL_COLUMNS,
+  JOB_COLUMNS,
+  VERIFY_COLUMNS,
+  backUp,
+  cancelBackup,
+  showBackupJobs,
+  showBackups,
+  verifyBackup,
+} from './backup-statements.ts';
 import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
 import { setConstraints } from './constraint-statements.ts';
 import { runCopy } from './copy-statements.ts';
@@ -413,6 +424,32 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
       requireCheckpointPrivilege(ctx);
       return 'CHECKPOINT';
     },
+  }),
+
+  // Backups
+  backup: define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, job, mode) => backUp(ctx, statement, job, mode),
+    describe: () => returning(BACKUP_COLUMNS),
+  }),
+  'cancel backup': define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, job, mode) => cancelBackup(ctx, statement, job, mode),
+  }),
+  'show backups': define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, _job, { sink }) => showBackups(ctx, statement, sink),
+    describe: () => returning(INTERVAL_COLUMNS),
+  }),
+  'show backup jobs': define({
+    inRoutine: 'top level',
+    run: ({ ctx }, _statement, _job, { sink }) => showBackupJobs(ctx, sink),
+    describe: () => returning(JOB_COLUMNS),
+  }),
+  'verify backup': define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, _job, { sink }) => verifyBackup(ctx, statement, sink),
+    describe: () => returning(VERIFY_COLUMNS),
   }),
 
   // Nodes and ranges

@@ -9,6 +9,7 @@ import type { Disk } from '../../base/env/disk.ts';
 import type { Env, Network } from '../../base/env/env.ts';
 import type { BackupPorts } from '../../base/env/object-store.ts';
 import type { Sockets } from '../../base/env/sockets.ts';
+import type { Backups } from '../../base/kv/backups.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
@@ -39,7 +40,11 @@ export interface NodePorts {
   /** Undefined if the node does not use a real network. */
   readonly networkStatus?: () => NetworkStatus;
   /** Creates the SQL layer on top of this node's key-value client. */
-  readonly makeSessions: (kv: KvClient, isReady: () => boolean) => SessionFactory;
+  readonly makeSessions: (
+    kv: KvClient,
+    isReady: () => boolean,
+    backups: Backups | undefined,
+  ) => SessionFactory;
   /** Monotonic time by which every earlier process of this member had exited. */
   readonly aloneSinceMs: number;
   /** Checks whether the operator has allowed a member that lost data to continue with what it has. */

@@ -19,6 +19,7 @@ import { TS_ZERO } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { StreamSocket } from '../../base/env/sockets.ts';
 import type { NodeStatus } from '../admin/status.ts';
+import { BackupService } from '../backup/backup-service.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
@@ -119,6 +120,8 @@ export class QuorateNode {
   readonly #membership: Membership;
   readonly placement: Placement;
   readonly kv: ClusterKvClient;
+  /** Undefined if the node has no ports for backups. */
+  readonly backups: BackupService | undefined;
   readonly mvcc: MvccStore;
   readonly #log: RaftLogStore;
   readonly #sessions: SessionFactory;
@@ -260,7 +263,9 @@ export class QuorateNode {
     });
     this.#applyMembership(membership);
     this.membership.onChange((changed) => this.#applyMembership(changed));
-    this.#sessions = ports.makeSessions(this.kv, () => this.isReady);
+    const backupHost = { kv: this.kv, env, clusterId: config.clusterId, scratch: ports.scratch };
+    this.backups = ports.backup && new BackupService({ ...backupHost, ports: ports.backup });
+    this.#sessions = ports.makeSessions(this.kv, () => this.isReady, this.backups);
     this.#sql = new SqlServer(env, withDefaults(this.#sessions, limitsOf(config.settings)), {
       listen: listenAddressesOf(config),
       connectionsMax: config.settings.connectionsMax,
@@ -581,6 +586,7 @@ export class QuorateNode {
         await this.#waitForLeaders();
         await untilReplayed(this.#env, () => (this.#isStopping ? [] : this.store.groups()));
         this.#isReady = true;
+        this.backups?.start();
         this.space.follower.start();
         this.#env.log.info({}, 'node: ready');
       } catch (error) {
@@ -650,6 +656,7 @@ export class QuorateNode {
    */
   async drain(maxMs: number): Promise<void> {
     this.#isDraining = true;
+    this.backups?.drain();
     await this.#sql.drain(maxMs);
   }
 
@@ -665,7 +672,9 @@ export class QuorateNode {
     this.space.follower.stop();
     this.space.monitor.stop();
     const reclaimed = this.space.reclaimer.stop();
+    const backupsStopped = this.backups?.stop();
     await this.#sql.close();
+    await backupsStopped;
     await this.#sessions.stop?.();
     await this.store.stop();
     await reclaimed;

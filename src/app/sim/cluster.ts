@@ -245,9 +245,10 @@ export class EmbeddedCluster {
       ...scratch,
       backup: this.stores.ports(process.env.scheduler),
       usage: () => ({ ...NO_USAGE, disk: machine.diskSpace ?? NO_USAGE.disk }),
-      makeSessions: (kv) => {
+      makeSessions: (kv, _isReady, backups) => {
         machine.sessions = new SqlSessionFactory(kv, process.env, {
           planner: new Planner(),
+          backups,
           ...scratch,
         });
         return machine.sessions;

@@ -92,7 +92,69 @@ export interface BackupCursor {
   close(): void;
 }
 
+export interface BackupRequest {
+  /** A `standalone` backup is a full one that keeps no history for a later incremental one. */
+  readonly kind: 'full' | 'standalone' | 'incremental' | 'continuous';
+  /** The interval between the full backups of a continuous job. */
+  readonly fullEveryMs?: number | undefined;
+  /** The period that stays restorable. Older backups are removed. */
+  readonly keepMs?: number | undefined;
+  /** The name of a configured key. */
+  readonly key?: string | undefined;
+}
+
+export interface BackupResult {
+  readonly location: string;
+  /** What was written, which may differ from the request. */
+  readonly kind: 'full' | 'incremental';
+  readonly restorableTo: Timestamp;
+  readonly sizeBytes: number;
+  readonly notice: string | undefined;
+  readonly warnings: readonly string[];
+}
+
+/** A period, including both ends, to any time of which a location can be restored. */
+export interface BackupInterval {
+  readonly restorableFrom: Timestamp;
+  readonly restorableTo: Timestamp;
+  readonly fulls: number;
+  readonly segments: number;
+  readonly key: string | undefined;
+  readonly clusterId: string;
+  /** The name of the chain's folders. */
+  readonly chain: string;
+}
+
+export interface BackupListing {
+  readonly intervals: readonly BackupInterval[];
+  /** The missing and damaged manifests that the listing has met. It does not look at data files. */
+  readonly problems: readonly BackupError[];
+}
+
+export interface VerifyOptions {
+  readonly isDeep: boolean;
+  readonly key: string | undefined;
+  readonly signal: AbortSignal;
+  /** Called for each file that is damaged or missing. The verification continues. */
+  readonly onDamage: (error: BackupError) => void;
+}
+
+export interface VerifyResult {
+  readonly fulls: number;
+  readonly segments: number;
+  readonly files: number;
+  readonly sizeBytes: number;
+  /** The number of full backups that were found to equal the previous one plus the segments between them. */
+  readonly comparedFulls: number;
+}
+
 export interface Backups {
+  /** Starts a job, and resolves once its first backup is durable. Aborting the signal cancels a one-off job. */
+  backUp(location: string, request: BackupRequest, signal: AbortSignal): Promise<BackupResult>;
+  /** Ends the location's job and releases its protection. Returns false if there is none. */
+  cancel(location: string, signal: AbortSignal): Promise<boolean>;
+  list(location: string, signal: AbortSignal): Promise<BackupListing>;
+  verify(location: string, options: VerifyOptions): Promise<VerifyResult>;
   /** Lists the backup jobs and the running restores of the whole cluster. */
   jobs(signal: AbortSignal): Promise<readonly BackupJobStatus[]>;
   /** Checks the location, the key, the format and that no segment up to the time is missing. */

@@ -23,6 +23,9 @@ export const CATALOG_SPAN: Span = { start: '\x02' as Key, end: '\x03' as Key };
 export const ADVISORY_LOCKS_SPAN: Span = { start: '\x03' as Key, end: '\x04' as Key };
 export const NOTIFICATIONS_SPAN: Span = { start: '\x04' as Key, end: '\x05' as Key };
 export const TABLES_SPAN: Span = { start: '\x10' as Key, end: '\x11' as Key };
+/** `quorate recover` sets this key to a new value. Whatever has recorded another value may have seen lost commits. */
+export const RECOVERY_KEY = `${SYSTEM_SPAN.start}recovery` as Key;
+
 export const ROW_END = '\x01';
 
 /** Encodes an id as a length byte and the fewest big-endian bytes, so that byte order matches numeric order. */

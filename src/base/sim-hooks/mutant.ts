@@ -6,6 +6,7 @@
 import { mutantState } from './mutant-state.ts';
 
 export const RULES = [
+  'BACKUP-1',
   'CLOCK-1',
   'CLOCK-2',
   'CLOCK-3',

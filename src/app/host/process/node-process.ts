@@ -307,11 +307,12 @@ async function openNode(
       return { ...used, counters: { ...used.counters, ...repairs } };
     },
     networkStatus: () => networkStatusOf(surroundings),
-    makeSessions: (kv, isReady) =>
+    makeSessions: (kv, isReady, backups) =>
       (opened.sessions = new SqlSessionFactory(kv, env, {
         planner: new Planner(),
         databases: FIRST_DATABASE_NAMES,
         isReady,
+        backups,
         scratch,
         callRunner: new CallPool(
           callWorkersOf(memoryBytes ?? containerBytes, heapLimitBytes()),

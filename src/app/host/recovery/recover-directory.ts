@@ -40,7 +40,7 @@ import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 import { nodeRandom } from '../../../base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 import { pinoLogger } from '../../../base/env/node/pino-logger.ts';
-import { CATALOG_SPAN } from '../../../base/kv/keyspace.ts';
+import { CATALOG_SPAN, RECOVERY_KEY } from '../../../base/kv/keyspace.ts';
 import type { MemberRecord } from '../../node/member-record.ts';
 import { openRecord, writeRecord } from '../../node/member-record.ts';
 import { noteRecovered } from './after-recovery.ts';
@@ -144,6 +144,7 @@ export async function recoverDirectory(
 async function build(survivor: NodeDirectory, plan: RecoveryPlan, token: string): Promise<void> {
   const counters: readonly IdCounter[] = [
     { key: RANGE_ID_KEY, raised: (next = 0) => Math.max(next, plan.nextRangeId) },
+    { key: RECOVERY_KEY, raised: () => plan.ts },
     { key: ID_COUNTER_KEY, raised: (last = FIRST_OBJECT_ID) => last + OBJECT_IDS_AHEAD },
   ];
   const record = await withCopy(survivor, async (copy) => {

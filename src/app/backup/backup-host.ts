@@ -1,0 +1,99 @@
+/** What the backup service needs from its node, and the helpers that all its parts use. */
+import type { Archive, BackupSizes } from '../../../storage/backup/archive.ts';
+import { BACKUP_SIZES } from '../../../storage/backup/archive.ts';
+import type { Clock, Logger, Random, Scheduler } from '../../base/env/env.ts';
+import type { BackupPorts } from '../../base/env/object-store.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+
+export interface BackupEnv {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly random: Pick<Random, 'bytes'>;
+  readonly scheduler: Pick<Scheduler, 'after' | 'defer'>;
+  readonly log: Pick<Logger, 'info' | 'warn'>;
+}
+
+export interface BackupHost {
+  readonly kv: KvClient;
+  readonly env: BackupEnv;
+  readonly ports: BackupPorts;
+  readonly clusterId: string;
+  readonly scratch?: ScratchFiles | undefined;
+  readonly sizes?: BackupSizes | undefined;
+}
+
+/** Throws `bad_location` or `not_configured`. */
+export function archiveAt(host: BackupHost, location: string, signal: AbortSignal): Archive {
+  const { env, ports, scratch, sizes = BACKUP_SIZES } = host;
+  return {
+    store: ports.open(location),
+    ports,
+    scratch,
+    sizes,
+    signal,
+    randomBytes: (count) => env.random.bytes(count),
+    pause: () => new Promise((resolve) => env.scheduler.defer(resolve)),
+  };
+}
+
+/** Returns the owner of the protection that keeps the history for a location's next segment. */
+export function protectionOwner(location: string): string {
+  return `backup ${location}`;
+}
+
+/** Lets tasks sleep until something changes. */
+export class Wakeup {
+  readonly #scheduler: BackupEnv['scheduler'];
+  readonly #waiters = new Set<() => void>();
+  #count = 0;
+
+  constructor({ scheduler }: BackupEnv) {
+    this.#scheduler = scheduler;
+  }
+
+  /** The number of notifications so far. */
+  get count(): number {
+    return this.#count;
+  }
+
+  notify(): void {
+    this.#count++;
+    for (const wake of [...this.#waiters]) wake();
+  }
+
+  /** Waits for at most `ms`, and not at all if there was a notification since `count` was `seen`. Throws if aborted. */
+  async wait(ms: number, signal: AbortSignal, seen = this.#count): Promise<void> {
+    if (seen === this.#count && !signal.aborted) {
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          timer.cancel();
+          signal.removeEventListener('abort', wake);
+          this.#waiters.delete(wake);
+          resolve();
+        };
+        const timer = this.#scheduler.after(Math.max(0, ms), wake);
+        signal.addEventListener('abort', wake);
+        this.#waiters.add(wake);
+      });
+    }
+    signal.throwIfAborted();
+  }
+}
+
+export function sleep(env: BackupEnv, ms: number, signal: AbortSignal): Promise<void> {
+  return new Wakeup(env).wait(ms, signal);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Runs the work, and turns whatever an abort makes it throw into `cancelled`. */
+export async function cancellable<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw signal.aborted ? new KvError('cancelled', 'the statement was cancelled') : error;
+  }
+}

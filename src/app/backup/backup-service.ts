@@ -1,0 +1,211 @@
+/** A node's implementation of `Backups`. Reads of a location run on the node that is asked, and writes run as jobs. */
+import type { Archive } from '../../../storage/backup/archive.ts';
+import { DamagedFile, exists } from '../../../storage/backup/archive.ts';
+import type { Chain } from '../../../storage/backup/chains.ts';
+import { isUnreadable, listChains, segmentsBetween } from '../../../storage/backup/chains.ts';
+import { readHeader } from '../../../storage/backup/manifest.ts';
+import { sourceOfChain } from '../../../storage/backup/names.ts';
+import { prefetch } from '../../../storage/backup/prefetch.ts';
+import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
+import { Snapshot } from '../../../storage/backup/snapshot.ts';
+import { verifyArchive } from '../../../storage/backup/verify.ts';
+import { parseBackupLocation } from '../../base/kv/backup-location.ts';
+import type {
+  BackupInterval,
+  BackupJobStatus,
+  BackupListing,
+  BackupRequest,
+  BackupResult,
+  BackupSnapshot,
+  Backups,
+  OpenOptions,
+  VerifyOptions,
+  VerifyResult,
+} from '../../base/kv/backups.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { maxTimestamp } from '../../base/timestamp.ts';
+import { SINCE } from '../../base/version.ts';
+import type { BackupHost } from './backup-host.ts';
+import { archiveAt, cancellable } from './backup-host.ts';
+import { droppedIndexOf } from './full-scan.ts';
+import { JobRequests } from './job-requests.ts';
+import type { Job } from './job-rows.ts';
+import { JobRows } from './job-rows.ts';
+import { JobScheduler } from './job-scheduler.ts';
+import { jobStatuses } from './job-status.ts';
+import { OpenSnapshot } from './open-snapshot.ts';
+import { BACKUP_QUESTIONS } from './questions.ts';
+
+export class BackupService implements Backups {
+  readonly #host: BackupHost;
+  readonly #rows: JobRows;
+  readonly #scheduler: JobScheduler;
+  readonly #requests: JobRequests;
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+    this.#rows = new JobRows(host.kv);
+    this.#scheduler = new JobScheduler(host, this.#rows);
+    this.#requests = new JobRequests(host, this.#rows, this.#scheduler);
+  }
+
+  /** Looks for jobs to resume. Call it once the node can read. */
+  start(): void {
+    this.#scheduler.refresh();
+  }
+
+  /** From now on, the end of a session does not cancel the backup that it is waiting for. */
+  drain(): void {
+    this.#requests.isLeaving = true;
+  }
+
+  stop(): Promise<void> {
+    this.drain();
+    return this.#scheduler.stop();
+  }
+
+  backUp(location: string, request: BackupRequest, signal: AbortSignal): Promise<BackupResult> {
+    return this.#at(location, signal, (archive) => this.#requests.backUp(archive, request));
+  }
+
+  cancel(location: string, signal: AbortSignal): Promise<boolean> {
+    return this.#requests.cancel(parseBackupLocation(location).canonical, signal);
+  }
+
+  /** While nothing is going on, it reads at the closed timestamp, which sends no message and wakes no range. */
+  async jobs(signal: AbortSignal): Promise<readonly BackupJobStatus[]> {
+    const { kv } = this.#host;
+    const closedTs = kv.closedTime();
+    if (closedTs > this.#scheduler.busyUntil) {
+      const old = await this.#rows.list(signal, closedTs).catch((error: unknown) => {
+        if (error instanceof KvError && error.code === 'too_old') return undefined;
+        throw error;
+      });
+      if (old?.jobs.every(({ state }) => state !== 'active') === true)
+        return jobStatuses(old.jobs, []);
+      if (old !== undefined) this.#scheduler.refresh();
+    }
+    const [{ jobs }, ofPeers] = await Promise.all([
+      this.#rows.list(signal),
+      kv.peers.askPeers(BACKUP_QUESTIONS.activity, {}),
+    ]);
+    return jobStatuses(jobs, [...this.#scheduler.activity(), ...ofPeers.flat()]);
+  }
+
+  open(location: string, { asOf, key, signal }: OpenOptions): Promise<BackupSnapshot> {
+    return this.#at(location, signal, async (archive) => {
+      const job = await this.#requests.catchUp(archive.store.location, asOf, signal);
+      const source = job?.source ?? (await this.#rows.source(signal, undefined));
+      const chains = await listChains(archive);
+      if (job?.newest !== undefined && (asOf === undefined || asOf <= job.newest.ts)) {
+        const newestTs = Math.max(...ownChains(chains, job).map((chain) => chain.newestTs));
+        const lost =
+          (asOf ?? job.newest.ts) > newestTs ? await lostNewest(archive, chains, job) : undefined;
+        if (lost !== undefined) throw lost;
+      }
+      const point = chooseRestorePoint(archive, chains, asOf, source);
+      const snapshot = await Snapshot.open(archive, point, key);
+      const endTs = chains
+        .filter(({ isEstablished }) => isEstablished)
+        .map(({ newestTs }) => newestTs)
+        .reduce(maxTimestamp, point.ts);
+      const place = { location: archive.store.location, nodeId: this.#host.kv.nodeId };
+      return new OpenSnapshot(snapshot, this.#scheduler, { ...place, ts: point.ts, endTs, signal });
+    });
+  }
+
+  list(location: string, signal: AbortSignal): Promise<BackupListing> {
+    return this.#at(location, signal, async (archive) => {
+      const chains = (await listChains(archive)).filter(({ isEstablished }) => isEstablished);
+      const problems = chains.flatMap(({ gaps }) => gaps.map(({ error }) => error));
+      const intervals: BackupInterval[] = [];
+      for await (const found of prefetch(chains, (chain) => intervalsOf(archive, chain, problems)))
+        intervals.push(...found);
+      const newer = problems.find(({ code }) => code === 'newer_format');
+      if (newer !== undefined) throw newer;
+      return { intervals, problems };
+    });
+  }
+
+  verify(location: string, options: VerifyOptions): Promise<VerifyResult> {
+    return this.#at(location, options.signal, async (archive) => {
+      const job = await this.#rows.get(archive.store.location, options.signal);
+      const reported = new Set<string>();
+      const onDamage = (error: DamagedFile): void => {
+        if (error.file === job?.newest?.manifest) reported.add(error.file);
+        options.onDamage(error);
+      };
+      const chains = await listChains(archive);
+      const result = await verifyArchive(archive, chains, { ...options, onDamage, droppedIndexOf });
+      const lost = job && (await lostNewest(archive, chains, job));
+      if (lost !== undefined && !reported.has(lost.file)) options.onDamage(lost);
+      return result;
+    });
+  }
+
+  #at<T>(
+    location: string,
+    signal: AbortSignal,
+    work: (archive: Archive) => Promise<T>,
+  ): Promise<T> {
+    return cancellable(signal, () => {
+      if (this.#host.kv.clusterVersion() < SINCE.feeds) {
+        throw new BackupError(
+          'not_configured',
+          `backups need every node to run version ${SINCE.feeds} or newer`,
+          'Finish the upgrade of the cluster first.',
+        );
+      }
+      return work(archiveAt(this.#host, location, signal));
+    });
+  }
+}
+
+function ownChains(chains: readonly Chain[], { source }: Job): Chain[] {
+  return chains.filter(({ name }) => sourceOfChain(name) === source);
+}
+
+/** A listing cannot show that the last segments of a continuous backup are gone, but the job's row can. */
+async function lostNewest(
+  archive: Archive,
+  chains: readonly Chain[],
+  job: Job,
+): Promise<DamagedFile | undefined> {
+  const manifest = job.newest?.manifest;
+  if (manifest === undefined || ownChains(chains, job).length === 0) return undefined;
+  return (await exists(archive, manifest))
+    ? undefined
+    : new DamagedFile(archive, manifest, 'is missing');
+}
+
+/** An interval begins at its first full backup with a readable manifest. */
+async function intervalsOf(
+  archive: Archive,
+  { name, intervals, fulls, segments }: Chain,
+  problems: BackupError[],
+): Promise<BackupInterval[]> {
+  const found: BackupInterval[] = [];
+  for (const { from, to } of intervals) {
+    const within = fulls.filter(({ ts }) => from <= ts && ts <= to);
+    for (const [i, full] of within.entries()) {
+      try {
+        const { clusterId, key } = await readHeader(archive, full);
+        found.push({
+          restorableFrom: full.ts,
+          restorableTo: to,
+          fulls: within.length - i,
+          segments: segmentsBetween({ segments }, full.ts, to).length,
+          key: key?.name,
+          clusterId,
+          chain: name,
+        });
+        break;
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        problems.push(error);
+      }
+    }
+  }
+  return found;
+}

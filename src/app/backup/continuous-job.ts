@@ -1,0 +1,220 @@
+/**
+ * Runs a continuous backup. One loop writes a segment every `SEGMENT_MS`. Another takes the periodic full backups and
+ * applies the retention, so that neither delays the segments. Both retry for as long as the job exists, and hold no
+ * changes in memory meanwhile: the protection keeps the history, and a new feed reads it again.
+ */
+import type { Archive } from '../../../storage/backup/archive.ts';
+import { uninterruptible } from '../../../storage/backup/archive.ts';
+import { ManifestTaken } from '../../../storage/backup/file-writer.ts';
+import { removeUnestablished } from '../../../storage/backup/retention.ts';
+import type { ChainEnd } from '../../../storage/backup/writers.ts';
+import { must } from '../../base/assert.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
+import { FeedSegments } from './feed-segments.ts';
+import type { Job, JobChain, JobError, Written } from './job-rows.ts';
+import type { JobRun } from './job-run.ts';
+import { chainEndedBy, isCut, writtenOf } from './job-run.ts';
+
+export const SEGMENT_MS = 10_000;
+const RETRY_MS = 1000;
+/** After this many failed segments in a row, the node gives up its claim, in case another node can do better. */
+const SEGMENT_TRIES_MAX = 3;
+const FULL_RETRY_MAX_MS = 600_000;
+const CLEAN_UP_MS = 3_600_000;
+
+/** Ends only by throwing: when the run is aborted, or when the job should move to another node. */
+export async function runContinuous(run: JobRun): Promise<never> {
+  let reason: string | undefined;
+  for (;;) {
+    try {
+      const isNew = run.job.pending !== undefined;
+      const chain = await (reason === undefined ? run.resumeChain(isNew) : restart(run, reason));
+      await new ChainWriter(run, chain).write();
+    } catch (error) {
+      run.signal.throwIfAborted();
+      reason = chainEndedBy(error);
+      if (reason === undefined) throw error;
+    }
+  }
+}
+
+async function restart(run: JobRun, reason: string): Promise<Omit<JobChain, 'lastFull'>> {
+  const { chain, location } = run.job;
+  if (chain !== undefined) {
+    run.host.env.log.warn({ location, reason }, 'backup: starting a new chain with a full backup');
+    await run.update((job) => ({ ...job, chain: undefined, restart: reason }));
+  }
+  return run.newChain();
+}
+
+class ChainWriter {
+  readonly #run: JobRun;
+  readonly #chain: Omit<JobChain, 'lastFull'>;
+  readonly #abort = new AbortController();
+  readonly #archive: Archive;
+  readonly #errors: { segment?: JobError | undefined; full?: JobError | undefined } = {};
+  #end: ChainEnd;
+  #lastFull: Written | undefined;
+  #lastSegment: Written | undefined;
+  /** True while a lost file keeps new segments from being restorable. */
+  #isCut = false;
+
+  constructor(run: JobRun, chain: Omit<JobChain, 'lastFull'> & Partial<JobChain>) {
+    this.#run = run;
+    this.#chain = chain;
+    this.#end = chain.end;
+    this.#lastFull = chain.lastFull;
+    this.#archive = { ...run.archive, signal: this.#abort.signal };
+  }
+
+  async write(): Promise<never> {
+    const { signal } = this.#run;
+    const stop = (): void => this.#abort.abort(signal.reason);
+    signal.throwIfAborted();
+    signal.addEventListener('abort', stop);
+    // The loop of full backups comes first, so that it holds the protection before a segment can advance it.
+    const loops = [this.#takeFulls(), this.#writeSegments()];
+    try {
+      return await Promise.race(loops);
+    } finally {
+      signal.removeEventListener('abort', stop);
+      stop();
+      await Promise.allSettled(loops);
+      if (this.#lastFull === undefined) {
+        const archive = uninterruptible(this.#archive);
+        await removeUnestablished(archive, this.#chain.name).catch(() => undefined);
+      }
+    }
+  }
+
+  async #writeSegments(): Promise<never> {
+    const run = this.#run;
+    for (let failures = 0, isTaken = false; ;) {
+      const { number } = this.#end;
+      try {
+        if (isTaken) this.#end = await run.storedEnd(this.#chain.name, this.#end, false);
+        await this.#followFeed();
+      } catch (error) {
+        this.#archive.signal.throwIfAborted();
+        if (chainEndedBy(error) !== undefined) throw error;
+        failures = this.#end.number > number ? 1 : failures + 1;
+        isTaken = error instanceof ManifestTaken;
+        // The other writer was an earlier runner, or an earlier try whose outcome was unknown.
+        if (isTaken && failures < SEGMENT_TRIES_MAX) continue;
+        if (failures >= SEGMENT_TRIES_MAX && !run.isTakingFull) throw error;
+        await this.#fail('segment', error, RETRY_MS);
+      }
+    }
+  }
+
+  async #followFeed(): Promise<never> {
+    const run = this.#run;
+    const { host, wakeup } = run;
+    const options = { end: this.#end, isPrompt: false, wakeup };
+    const segments = new FeedSegments(host, this.#archive, run.targetOf(this.#chain.name), options);
+    run.segments = segments;
+    // A chain that has been interrupted catches up without waiting for the interval.
+    const resumedTs = this.#lastFull === undefined ? TS_ZERO : host.kv.now();
+    const wantedTs = (): Timestamp =>
+      this.#end.ts < resumedTs ? resumedTs : this.#run.job.wantedTs;
+    let endedMs = host.env.clock.monotonicMs();
+    const beforeCommit = (to: Timestamp): Promise<void> => {
+      endedMs = host.env.clock.monotonicMs();
+      return run.beforeSegment(to);
+    };
+    try {
+      for (;;) {
+        const header = await segments.write({
+          wantedTs,
+          dueMs: endedMs + SEGMENT_MS,
+          beforeCommit,
+        });
+        this.#end = segments.end;
+        this.#lastSegment = writtenOf(header);
+        this.#errors.segment = undefined;
+        await this.#record();
+        await run.advance(header.to);
+      }
+    } finally {
+      run.segments = undefined;
+      segments.close();
+    }
+  }
+
+  async #takeFulls(): Promise<never> {
+    const run = this.#run;
+    const { clock } = run.host.env;
+    let cleaned = { atMs: -Infinity, keepMs: run.job.keepMs };
+    let isFirst = this.#lastFull === undefined;
+    for (let retryMs = RETRY_MS; ; isFirst = false) {
+      const { keepMs } = run.job;
+      try {
+        const isCleanUpDue = clock.monotonicMs() > cleaned.atMs + CLEAN_UP_MS;
+        if (!isFirst && (isCleanUpDue || cleaned.keepMs !== keepMs)) {
+          cleaned = { atMs: clock.monotonicMs(), keepMs };
+          const chains = await run.cleanUp(this.#archive, this.#chain.name, keepMs);
+          this.#isCut = chains.some((chain) => chain.name === this.#chain.name && isCut(chain));
+        }
+        if (!this.#isFullDue()) {
+          await run.wakeup.wait(RETRY_MS, this.#archive.signal);
+          continue;
+        }
+        cleaned.atMs = -Infinity;
+        const { ts } = this.#end;
+        this.#lastFull = await run.takeFull(
+          this.#archive,
+          this.#chain.name,
+          ts,
+          isFirst ? ts : undefined,
+        );
+        this.#isCut = false;
+        this.#errors.full = undefined;
+        retryMs = RETRY_MS;
+        await this.#record();
+      } catch (error) {
+        this.#archive.signal.throwIfAborted();
+        await this.#fail('full', error, retryMs);
+        retryMs = Math.min(2 * retryMs, FULL_RETRY_MAX_MS);
+      }
+    }
+  }
+
+  #isFullDue(): boolean {
+    const { fullEveryMs, wantedFullTs = TS_ZERO } = this.#run.job;
+    const last = this.#lastFull?.ts;
+    if (last === undefined || this.#isCut || last < wantedFullTs) return true;
+    return (this.#end.ts - last) / TICKS_PER_MS >= must(fullEveryMs);
+  }
+
+  /** Shows the error in the job's row, and waits. A statement that asks for a backup ends the wait. */
+  async #fail(loop: 'segment' | 'full', error: unknown, waitMs: number): Promise<void> {
+    const run = this.#run;
+    const { clock, log } = run.host.env;
+    const failure = run.errorOf(error);
+    if (failure.message !== this.#errors[loop]?.message)
+      log.warn({ location: run.job.location, error: failure.message }, 'backup: retrying');
+    this.#errors[loop] = failure;
+    const { wantedTs } = run.job;
+    await this.#record().catch(() => undefined);
+    const untilMs = clock.monotonicMs() + waitMs;
+    while (clock.monotonicMs() < untilMs && run.job.wantedTs === wantedTs)
+      await run.wakeup.wait(untilMs - clock.monotonicMs(), this.#archive.signal);
+    this.#archive.signal.throwIfAborted();
+  }
+
+  /** Writes the present state to the job's row. */
+  #record(): Promise<void> {
+    return this.#run.update((job): Job => {
+      const [lastFull, segment] = [this.#lastFull, this.#lastSegment];
+      const error = this.#errors.segment ?? this.#errors.full;
+      if (lastFull === undefined) return { ...job, error };
+      const chain = { ...this.#chain, end: this.#end, lastFull };
+      const written = segment !== undefined && segment.ts > lastFull.ts ? segment : lastFull;
+      const isNewest = !this.#isCut && written.ts >= (job.newest?.ts ?? TS_ZERO);
+      const newest = isNewest ? written : job.newest;
+      const isConfirmed = written.ts >= job.wantedTs;
+      return { ...job, error, chain, newest, pending: isConfirmed ? undefined : job.pending };
+    });
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * Stores backup jobs as JSON rows in the system span, one for each location. A row outlives its job, because it names
+ * the chain that the next incremental backup continues.
+ */
+import type { ChainEnd } from '../../../storage/backup/writers.ts';
+import { must } from '../../base/assert.ts';
+import { asBuffer } from '../../base/bytes.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { BackupErrorCode, BackupRequest } from '../../base/kv/backups.ts';
+import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
+import type { KvClient, SessionTxn } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { Key } from '../../base/span.ts';
+import { prefixSpan } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+
+const JOBS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}backup/jobs/` as Key);
+const SOURCE_KEY = `${SYSTEM_SPAN.start}backup/source` as Key;
+const TXN_BYTES = 1 << 20;
+const TRIES_MAX = 20;
+
+/** A full backup or a segment that is durable. */
+export interface Written {
+  readonly manifest: string;
+  readonly kind: 'full' | 'incremental';
+  readonly ts: Timestamp;
+  readonly sizeBytes: number;
+}
+
+export interface JobChain {
+  readonly name: string;
+  readonly key?: string | undefined;
+  /** The value of `RECOVERY_KEY` when the chain began. A recovery can lose commits, so it ends the chain. */
+  readonly recovery?: string | undefined;
+  /** The place of the next segment. The store may be ahead, if a writer died before it updated the row. */
+  readonly end: ChainEnd;
+  readonly lastFull: Written;
+}
+
+export interface JobError {
+  readonly code: BackupErrorCode;
+  readonly message: string;
+  readonly hint: string;
+  readonly ts: Timestamp;
+}
+
+export interface Job extends BackupRequest {
+  readonly location: string;
+  /** A random name for the BACKUP statement that created the job, and for its marker in the store. */
+  readonly id: string;
+  /** Identifies this cluster in the names of its chains. */
+  readonly source: string;
+  readonly state: 'active' | 'done' | 'failed';
+  /** A new token for each claim of the job fences the earlier runners. */
+  readonly runner?: { readonly nodeId: NodeId; readonly token: string } | undefined;
+  /** The runner increments it to show that it is alive. */
+  readonly heartbeat: number;
+  /** A statement is waiting until this time can be restored, or until a full backup at or after this time exists. */
+  readonly wantedTs: Timestamp;
+  readonly wantedFullTs?: Timestamp | undefined;
+  /** A chain that has a full backup. */
+  readonly chain?: JobChain | undefined;
+  /** The newest restorable point at the location. */
+  readonly newest?: Written | undefined;
+  readonly error?: JobError | undefined;
+  /** Why the job could not continue its chain. */
+  readonly restart?: string | undefined;
+  /** Set until the job's first backup is durable. A withdrawn job puts the previous row back. */
+  readonly pending?: { readonly previous?: Job | undefined } | undefined;
+}
+
+export interface JobsAt {
+  readonly ts: Timestamp;
+  readonly jobs: readonly Job[];
+}
+
+function keyOf(location: string): Key {
+  return (JOBS_SPAN.start + location + ROW_END) as Key;
+}
+
+function decode(value: Uint8Array): Job {
+  return JSON.parse(asBuffer(value).toString()) as Job;
+}
+
+export class JobRows {
+  readonly #kv: KvClient;
+
+  constructor(kv: KvClient) {
+    this.#kv = kv;
+  }
+
+  list(signal: AbortSignal, asOf?: Timestamp): Promise<JobsAt> {
+    return this.#inTxn(signal, asOf, async (txn) => {
+      const jobs: Job[] = [];
+      const cursor = txn.scan(JOBS_SPAN, undefined);
+      for (let batch = await cursor.next(); batch !== undefined; batch = await cursor.next())
+        jobs.push(...batch.map(({ value }) => decode(value)));
+      return { ts: must(txn.snapshotTs), jobs };
+    });
+  }
+
+  get(location: string, signal: AbortSignal): Promise<Job | undefined> {
+    return this.update(location, signal, (job) => job);
+  }
+
+  /**
+   * Replaces a row with the result of `change`, or deletes it for undefined. `change` is repeated after a conflict or an
+   * ambiguous commit, so it may see its own result. `now` is at or above every commit that was acknowledged before.
+   */
+  update<Result extends Job | undefined>(
+    location: string,
+    signal: AbortSignal,
+    change: (job: Job | undefined, now: Timestamp) => Result,
+  ): Promise<Result> {
+    const key = keyOf(location);
+    return this.#inTxn(signal, undefined, async (txn) => {
+      const value = await txn.get(key, undefined);
+      const before = value && decode(value);
+      const after = change(before, must(txn.snapshotTs));
+      if (after === before) return after;
+      if (after === undefined) await txn.delete(key, undefined);
+      else await txn.put(key, Buffer.from(JSON.stringify(after)), undefined);
+      return after;
+    });
+  }
+
+  /**
+   * Returns the random name of this cluster, after storing `proposed` if it has none. The cluster id would not do: a new
+   * cluster in the directory of a destroyed one has the same id.
+   */
+  source<Proposed extends string | undefined>(
+    signal: AbortSignal,
+    proposed: Proposed,
+  ): Promise<string | Proposed> {
+    return this.#inTxn(signal, undefined, async (txn) => {
+      const value = await txn.get(SOURCE_KEY, undefined);
+      if (value !== undefined) return asBuffer(value).toString();
+      if (proposed !== undefined) await txn.put(SOURCE_KEY, Buffer.from(proposed), undefined);
+      return proposed;
+    });
+  }
+
+  recovery(signal: AbortSignal): Promise<string | undefined> {
+    return this.#inTxn(signal, undefined, async (txn) => {
+      const value = await txn.get(RECOVERY_KEY, undefined);
+      return value && asBuffer(value).toString();
+    });
+  }
+
+  async #inTxn<T>(
+    signal: AbortSignal,
+    asOf: Timestamp | undefined,
+    work: (txn: SessionTxn) => Promise<T>,
+  ): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal, asOf });
+      try {
+        const result = await work(txn);
+        await txn.commit();
+        return result;
+      } catch (error) {
+        const mayRetry = error instanceof KvError && (error.retry !== 'never' || error.ambiguous);
+        if (!mayRetry || tries >= TRIES_MAX) throw error;
+      } finally {
+        txn.rollback();
+      }
+    }
+  }
+}

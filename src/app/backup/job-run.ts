@@ -1,0 +1,259 @@
+/**
+ * One node's claim on a job, and the steps that one-off and continuous jobs share.
+ *
+ * Safety does not rest on there being only one runner. Every change of the job's row checks the runner's token in the
+ * same transaction, and two writers of a segment collide on its manifest.
+ */
+import type { Archive } from '../../../storage/backup/archive.ts';
+import { exists, randomName } from '../../../storage/backup/archive.ts';
+import type { Chain } from '../../../storage/backup/chains.ts';
+import { isUnreadable, listChains } from '../../../storage/backup/chains.ts';
+import type { NamedKey } from '../../../storage/backup/encryption.ts';
+import type { ChainTarget } from '../../../storage/backup/file-writer.ts';
+import type { Header } from '../../../storage/backup/manifest.ts';
+import { ManifestReader } from '../../../storage/backup/manifest.ts';
+import { chainName, jobMarkerName } from '../../../storage/backup/names.ts';
+import { applyRetention } from '../../../storage/backup/retention.ts';
+import type { ChainEnd } from '../../../storage/backup/writers.ts';
+import { writeFull } from '../../../storage/backup/writers.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { sizeOfPart } from '../../base/packed-rows.ts';
+import { ScratchError } from '../../base/scratch.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp, minTimestamp } from '../../base/timestamp.ts';
+import type { BackupHost } from './backup-host.ts';
+import { Wakeup, archiveAt, messageOf, protectionOwner } from './backup-host.ts';
+import type { FeedSegments } from './feed-segments.ts';
+import { scanAll } from './full-scan.ts';
+import type { Job, JobChain, JobError, JobRows, Written } from './job-rows.ts';
+
+/** A full backup that makes progress renews its protection at this interval. */
+const RENEW_MS = 5000;
+
+/** The job cannot add to its chain any more. The message says why. */
+export class ChainEnded extends Error {
+  override readonly name = 'ChainEnded';
+}
+
+const HISTORY_GONE = 'the history since the previous backup is no longer kept';
+
+/** Returns why the chain cannot continue, if that is what the error means. */
+export function chainEndedBy(error: unknown): string | undefined {
+  if (error instanceof ChainEnded) return error.message;
+  return error instanceof KvError && error.code === 'too_old' ? HISTORY_GONE : undefined;
+}
+
+export function writtenOf({ name, from, to, sizeBytes }: Header): Written {
+  return { manifest: name, kind: from === to ? 'full' : 'incremental', ts: to, sizeBytes };
+}
+
+/** Throws unless this node sees the job's location and has its key. Returns the key. */
+export async function checkAccess(archive: Archive, job: Job): Promise<NamedKey | undefined> {
+  if (!(await exists(archive, jobMarkerName(job.id)))) {
+    throw new BackupError(
+      'not_configured',
+      `the marker file "${jobMarkerName(job.id)}" of the backup job is not in "${job.location}"`,
+      'Make sure that all nodes see the same directory or bucket. If it was emptied, run BACKUP again.',
+    );
+  }
+  if (job.key === undefined) return undefined;
+  return { name: job.key, bytes: await archive.ports.key(job.key) };
+}
+
+/** Throws `wrong_key` if this node's key of the chain's name is not the key that encrypted the chain. */
+export async function checkChainKey(archive: Archive, { chain, key }: Job): Promise<void> {
+  if (key === undefined || chain?.key !== key) return;
+  try {
+    await new ManifestReader(archive).read({ name: chain.lastFull.manifest });
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+  }
+}
+
+export class JobRun {
+  readonly host: BackupHost;
+  readonly archive: Archive;
+  /** Notified when the row changes and when the feed delivers. */
+  readonly wakeup: Wakeup;
+  readonly progress = { doneBytes: 0, totalBytes: 0 };
+  /** The segments that are being written. */
+  segments: FeedSegments | undefined;
+  readonly #rows: JobRows;
+  readonly #key: NamedKey | undefined;
+  readonly #onChange: () => void;
+  readonly #abort = new AbortController();
+  #job: Job;
+  /** The protection stays at or below this time, for a running full backup. */
+  #heldTs: Timestamp | undefined;
+
+  constructor(
+    host: BackupHost,
+    rows: JobRows,
+    claimed: { readonly job: Job; readonly key: NamedKey | undefined },
+    onChange: () => void,
+  ) {
+    this.host = host;
+    this.#rows = rows;
+    this.#job = claimed.job;
+    this.#key = claimed.key;
+    this.#onChange = onChange;
+    this.archive = archiveAt(host, claimed.job.location, this.#abort.signal);
+    this.wakeup = new Wakeup(host.env);
+  }
+
+  /** The job's row, as last seen. */
+  get job(): Job {
+    return this.#job;
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get isTakingFull(): boolean {
+    return this.#heldTs !== undefined;
+  }
+
+  abort(): void {
+    this.#abort.abort(new KvError('cancelled', 'the backup job has ended or moved'));
+  }
+
+  /** Changes the job's row. It aborts the run and throws if the job has been cancelled or taken over. */
+  async update(change: (job: Job) => Job): Promise<void> {
+    const { location, runner } = this.#job;
+    const isOwn = (job: Job | undefined): job is Job => job?.runner?.token === runner?.token;
+    const job = await this.#rows.update(location, this.signal, (row) =>
+      isOwn(row) ? change(row) : row,
+    );
+    if (!isOwn(job)) this.abort();
+    this.signal.throwIfAborted();
+    this.#job = job ?? this.#job;
+    this.wakeup.notify();
+    this.#onChange();
+  }
+
+  errorOf(error: unknown): JobError {
+    const ts = this.host.kv.now();
+    if (error instanceof BackupError)
+      return { code: error.code, message: error.message, hint: error.hint, ts };
+    const isFull = error instanceof ScratchError && error.code === 'scratch_full';
+    return {
+      code: isFull ? 'store_full' : 'store_unavailable',
+      message: `backup to "${this.#job.location}" failed: ${messageOf(error)}`,
+      hint: 'Check the cluster with "quorate doctor", and try again.',
+      ts,
+    };
+  }
+
+  targetOf(chain: string): ChainTarget {
+    return { chain, clusterId: this.host.clusterId, key: this.#key };
+  }
+
+  /** Returns the chain that the job can continue, after renewing its protection. Throws `ChainEnded` if there is none. */
+  async resumeChain(checksFiles: boolean): Promise<JobChain> {
+    const { chain, key } = this.#job;
+    if (chain === undefined) throw new ChainEnded('there is no previous backup to continue');
+    if (chain.key !== key) throw new ChainEnded('the previous backup has another key');
+    if (chain.recovery !== (await this.#rows.recovery(this.signal)))
+      throw new ChainEnded('the cluster has been recovered since the previous backup');
+    const end = checksFiles ? await this.storedEnd(chain.name, chain.end, true) : chain.end;
+    await this.advance(TS_ZERO);
+    return { ...chain, end };
+  }
+
+  /** Returns the end of the chain in the store, which must have reached `known`. */
+  async storedEnd(name: string, known: ChainEnd, needsFull: boolean): Promise<ChainEnd> {
+    const [chain] = await listChains(this.archive, name);
+    if (chain?.end === undefined || chain.end.number < known.number || (needsFull && isCut(chain)))
+      throw new ChainEnded('files of the previous backup are missing or damaged');
+    return chain.end;
+  }
+
+  /** Protects the history from now on, and returns a chain that begins now. */
+  async newChain(): Promise<Omit<JobChain, 'lastFull'>> {
+    const { location, source, key } = this.#job;
+    const recovery = await this.#rows.recovery(this.signal);
+    const ts = await this.host.kv.protections.protect(protectionOwner(location), this.signal);
+    const name = chainName(ts, source, randomName(this.archive));
+    return { name, key, recovery, end: { number: 1, ts } };
+  }
+
+  /** Gives up the history below `ts`. BACKUP-1: a durable manifest must cover that history. */
+  async advance(ts: Timestamp): Promise<void> {
+    const owner = protectionOwner(this.#job.location);
+    const allowed = minTimestamp(ts, this.#heldTs ?? ts);
+    if (!(await this.host.kv.protections.advance(owner, allowed, this.signal)))
+      throw new ChainEnded(HISTORY_GONE);
+  }
+
+  /** Runs before a segment's manifest is written. */
+  readonly beforeSegment = async (to: Timestamp): Promise<void> => {
+    if (isBroken('BACKUP-1')) await this.advance(to);
+    await checkAccess(this.archive, { ...this.#job, key: undefined });
+  };
+
+  /** Writes a full backup at `ts`, or else at the present. The protection must not have advanced beyond `floor`. */
+  async takeFull(
+    archive: Archive,
+    chain: string,
+    floor: Timestamp,
+    ts: Timestamp | undefined,
+  ): Promise<Written> {
+    this.#heldTs = floor;
+    Object.assign(this.progress, { doneBytes: 0, totalBytes: 0 });
+    try {
+      const at = ts ?? maxTimestamp(floor, (await this.#rows.list(archive.signal)).ts);
+      this.#heldTs = at;
+      const rows = this.#measured(scanAll(this.host, at, archive.signal));
+      return writtenOf(await writeFull(archive, this.targetOf(chain), at, rows));
+    } finally {
+      this.#heldTs = undefined;
+    }
+  }
+
+  async *#measured(parts: AsyncIterable<PackedPart>): AsyncGenerator<PackedPart> {
+    const { progress, host } = this;
+    const { clock } = host.env;
+    void host.kv.sizeOf(TABLES_SPAN).then(
+      (bytes) => (progress.totalBytes = Math.round(bytes)),
+      () => undefined,
+    );
+    let renewedMs = clock.monotonicMs();
+    for await (const part of parts) {
+      progress.doneBytes += sizeOfPart(part);
+      yield part;
+      if (clock.monotonicMs() - renewedMs < RENEW_MS) continue;
+      renewedMs = clock.monotonicMs();
+      // The scan reports it if a lost protection matters.
+      await this.advance(TS_ZERO).catch(() => undefined);
+    }
+  }
+
+  /** Removes expired backups and orphaned files, and returns the chains as they were before. Failures are only logged. */
+  async cleanUp(
+    archive: Archive,
+    current: string | undefined,
+    keepMs: number | undefined,
+  ): Promise<readonly Chain[]> {
+    const { location, source } = this.#job;
+    try {
+      const { ts: now } = await this.#rows.list(archive.signal);
+      const confirmWriter = (): Promise<void> => this.update((job) => job);
+      return await applyRetention(archive, { source, current, now, keepMs, confirmWriter });
+    } catch (error) {
+      archive.signal.throwIfAborted();
+      const fields = { location, error: messageOf(error) };
+      this.host.env.log.warn(fields, 'backup: could not remove expired files');
+      return [];
+    }
+  }
+}
+
+/** Checks whether a missing file keeps the chain's newest time from being restored. */
+export function isCut({ intervals, newestTs }: Chain): boolean {
+  return intervals.at(-1)?.to !== newestTs;
+}

@@ -1,0 +1,57 @@
+/** Combines the job rows with the live progress that the nodes report. */
+import type { BackupJobStatus } from '../../base/kv/backups.ts';
+import type { Job } from './job-rows.ts';
+import type { Activity } from './questions.ts';
+
+export function jobStatuses(
+  jobs: readonly Job[],
+  activity: readonly Activity[],
+): BackupJobStatus[] {
+  const restores = activity
+    .filter(({ role }) => role === 'restore')
+    .map((each): BackupJobStatus => {
+      const state = { kind: 'restore', state: 'running', restorableTo: undefined } as const;
+      return { location: each.location, ...state, ...progressOf(each), error: undefined };
+    });
+  const ofJobs = jobs.map((job) =>
+    statusOf(
+      job,
+      activity.filter(({ location }) => location === job.location),
+    ),
+  );
+  return [...ofJobs, ...restores];
+}
+
+/** Absent fields arrive from other nodes as null. */
+function progressOf(
+  live: Activity | undefined,
+): Pick<BackupJobStatus, 'nodeId' | 'resolved' | 'doneBytes' | 'totalBytes'> {
+  const { nodeId, resolved, doneBytes = 0, totalBytes = 0 } = live ?? {};
+  return {
+    nodeId,
+    resolved: resolved ?? undefined,
+    doneBytes,
+    totalBytes: Math.max(totalBytes, doneBytes),
+  };
+}
+
+function statusOf(job: Job, activity: readonly Activity[]): BackupJobStatus {
+  const { location, kind, state, runner, newest, chain, restart } = job;
+  const fixed = {
+    location,
+    kind: kind === 'standalone' ? 'full' : kind,
+    restorableTo: newest?.ts,
+  } as const;
+  if (state !== 'active')
+    return { ...fixed, state, ...progressOf(undefined), error: job.error?.message };
+  const live = activity.find(({ role, nodeId }) => role === 'runner' && nodeId === runner?.nodeId);
+  const unable = live === undefined ? activity.find(({ role }) => role === 'unable') : undefined;
+  const error = job.error?.message ?? live?.error ?? unable?.error ?? undefined;
+  const isRestarting = restart !== undefined && chain === undefined;
+  return {
+    ...fixed,
+    state: error !== undefined ? 'retrying' : live === undefined ? 'waiting' : 'running',
+    ...progressOf(live),
+    error: error ?? (isRestarting ? `taking a new full backup, because ${restart}` : undefined),
+  };
+}
