@@ -40,7 +40,7 @@ export function remapType(type: SqlType, ids: IdMap): SqlType {
     ...(subtype && { subtype: remapType(subtype, ids) }),
     ...(enumeration && { enumeration: remapLabels(enumeration, ids) }),
     ...(fields && { fields: remapFields(fields, ids) }),
-    ...(domain && { domain: { ...domain, ...remapDomain(domain, ids), oid: ids(domain.oid) } }),
+    ...(domain && { domain: remapDomain(domain, ids) }),
     ...(collation && { collation: { ...collation, oid: ids(collation.oid) } }),
     ...(multirange && { multirange: { ...multirange, oid: ids(multirange.oid) } }),
   };
@@ -62,9 +62,9 @@ export function remapFields<T extends { readonly type: SqlType }>(
   return mapFields(fields, (type) => remapType(type, ids));
 }
 
-export function remapDomain(domain: DomainDefinition, ids: IdMap): DomainDefinition {
+export function remapDomain<T extends DomainDefinition & { readonly oid?: number }>(domain: T, ids: IdMap): T {
   return {
-    ...domain,
+    ...remapPart(domain, ids),
     base: remapType(domain.base, ids),
     defaultTypes: remapTypes(domain.defaultTypes, ids),
     checks: domain.checks.map((check) => ({ ...remapPart(check, ids), types: remapTypes(check.types, ids) })),

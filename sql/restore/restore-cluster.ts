@@ -41,7 +41,8 @@ export function* planCluster(
   const backup = cluster.roles;
   const live = rolesIn(yield* editor.rolesInTxn(), FIRST_DATABASE);
   yield* requireEmpty(editor, live);
-  const { roles, oids, others } = yield* mergeRoles(editor, restore, live);
+  const ofSession = [user.oid, user.sessionOid, roleNamed(live, user.login)?.oid ?? user.oid];
+  const { roles, oids, others } = yield* mergeRoles(restore, live, ofSession);
   const map = new RoleMap(restore, oids, user.oid);
   const role = (oid: number): number => oids.get(oid) ?? oid;
   yield* ids.reserve(sources.map(({ oid }) => oid));
@@ -49,19 +50,22 @@ export function* planCluster(
   for (const source of sources)
     contents.set(ids.of(source.oid), yield* planContents(editor, restore, source, map));
 
+  const members = backup.members.map((each) => ({
+    ...each,
+    role: role(each.role),
+    member: role(each.member),
+    grantor: role(each.grantor),
+  }));
+  for (const each of live.members) {
+    const isKept = others.has(each.role) || others.has(each.member) || ofSession.includes(each.member);
+    if (isKept && !members.some((it) => it.role === each.role && it.member === each.member))
+      members.push(each);
+  }
   const first = must(contents.get(FIRST_DATABASE)).parts;
   const merged: RolesDescriptor = {
     ...live,
     roles,
-    members: [
-      ...backup.members.map((each) => ({
-        ...each,
-        role: role(each.role),
-        member: role(each.member),
-        grantor: role(each.grantor),
-      })),
-      ...live.members.filter((each) => others.has(each.role) || others.has(each.member)),
-    ],
+    members,
     settings: [
       ...map.settings((backup.settings ?? []).filter(({ isOfDatabase }) => !isOfDatabase)),
       ...first.settings,
@@ -136,11 +140,10 @@ interface MergedRoles {
 }
 
 function* mergeRoles(
-  { ports: { user } }: SchemaEditor,
   { cluster, ids, notices }: Restore,
   live: RolesDescriptor,
+  ofSession: readonly number[],
 ): Steps<MergedRoles> {
-  const ofSession = [user.oid, user.sessionOid, roleNamed(live, user.login)?.oid];
   const byName = new Map(live.roles.map((role) => [role.name, role]));
   const stored = cluster.roles.roles;
   yield* ids.reserve(stored.flatMap(({ name, oid }) => (byName.has(name) ? [] : oid)));

@@ -216,6 +216,9 @@ class Batches {
     for (let tries = 1; !this.#isClosed; tries++) {
       const txn = kv.begin({ txnMaxBytes: Infinity, signal });
       try {
+        // A commit reports a changed fence as a conflict. A read tells that the load was discarded.
+        const first = packed[0]?.[0] ?? must(entries[0]).tableId;
+        if (tries > 1) await txn.get(indexPrefix(first, 0), loading(first));
         for (const [tableId, rows] of packed) {
           const isBulk = rows.sizeOf(0, rows.count) >= bulkSizes.extentBytesMin / 4;
           await txn.putPacked(allOf(rows), loading(tableId), isBulk);

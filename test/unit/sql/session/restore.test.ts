@@ -1,0 +1,221 @@
+/** RESTORE under failures, into a new cluster, and from unusual backups. */
+import { readFileSync } from 'node:fs';
+import { describe, expect, it, vi } from 'vitest';
+import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
+import { BuildLock } from '../../../../sql/objects/table/indexes/index-build.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { BackupError } from '../../../../src/base/kv/backups.ts';
+import { TABLES_SPAN } from '../../../../src/base/kv/keyspace.ts';
+import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import { addMs } from '../../../../src/base/timestamp.ts';
+import { restoringHarness } from '../../../support/local-backups.ts';
+import type { LocalKv } from '../../../support/local-kv.ts';
+import {
+  editCatalog,
+  editDescriptors,
+  removeDependencyGraph,
+} from '../../../support/older-catalog.ts';
+import { restoreDifferences } from '../../../support/restore-equivalence.ts';
+import type { Harness } from '../../../support/sql-harness.ts';
+import { linesOf } from '../../../support/sql-harness.ts';
+
+const ROWS = 500;
+/** The rows are so large that the first ones are committed before the last ones are read. */
+const TABLE = `CREATE TABLE t (id int PRIMARY KEY, pad text);
+  INSERT INTO t SELECT i, repeat('x', 20000) FROM generate_series(1, ${ROWS}) i`;
+const RESTORE = "RESTORE TABLE t FROM 'file:b'";
+const CLUSTER = "RESTORE CLUSTER FROM 'file:b'";
+
+async function sourceWith(...statements: string[]): Promise<LocalKv> {
+  const harness = restoringHarness();
+  const session = await harness.open();
+  for (const sql of statements) await linesOf(session, sql);
+  return harness.kv;
+}
+
+function storedRows(kv: LocalKv): number {
+  let count = 0;
+  kv.visit(TABLES_SPAN, kv.now(), false, () => ++count > 0);
+  return count;
+}
+
+/** Two sweeps find what has been abandoned, and remove it. */
+async function sweep({ kv, time }: Harness): Promise<void> {
+  const sweeper = new GarbageSweeper(kv, { scheduler: time });
+  for (let i = 0; i < 2; i++) await sweeper.sweep();
+}
+
+interface Target extends Harness {
+  readonly session: Session;
+}
+
+/** Returns a new cluster that calls `midway` once, when a restore has committed some rows and has more to read. */
+async function targetOf(midway: (target: Target) => unknown): Promise<Target> {
+  let isDue = true;
+  const harness = restoringHarness({
+    source: await sourceWith(TABLE),
+    async beforeRows() {
+      if (!isDue || storedRows(harness.kv) === 0) return;
+      isDue = false;
+      await midway(target);
+    },
+  });
+  const target: Target = { ...harness, session: await harness.open() };
+  return target;
+}
+
+async function expectNoTrace(target: Target): Promise<void> {
+  const session = await target.open();
+  await expect(linesOf(session, 'TABLE t')).rejects.toMatchObject({ sqlState: '42P01' });
+  await linesOf(session, RESTORE);
+  expect(storedRows(target.kv)).toBeGreaterThan(ROWS);
+  await sweep(target);
+  expect(storedRows(target.kv)).toBe(ROWS);
+  expect(await linesOf(session, 'SELECT count(*) FROM t')).toEqual([`${ROWS}`]);
+}
+
+describe('a restore that fails leaves nothing, and can be repeated at once', () => {
+  it('after an error of the store', async () => {
+    const target = await targetOf(() => {
+      throw new BackupError('damaged', 'a file is damaged', '');
+    });
+    await expect(linesOf(target.session, RESTORE)).rejects.toMatchObject({ sqlState: 'XX001' });
+    await expectNoTrace(target);
+  });
+
+  it('after a cancellation', async () => {
+    const target = await targetOf(({ session }) => session.cancel());
+    await expect(linesOf(target.session, RESTORE)).rejects.toMatchObject({ sqlState: '57014' });
+    await expectNoTrace(target);
+  });
+
+  it('after its connection was lost', async () => {
+    const target = await targetOf(({ session }) => session.close());
+    await expect(linesOf(target.session, RESTORE)).rejects.toThrow('the connection is closed');
+    await expectNoTrace(target);
+  });
+
+  it('after the sweeper has discarded it, even if its node goes on', async () => {
+    const midway = async (target: Target): Promise<void> => {
+      await sweep(target);
+      expect(storedRows(target.kv)).toBeGreaterThan(0);
+      // The node is cut off, so it loses its lock.
+      locks.mock.contexts.forEach((lock) => (lock as BuildLock).release());
+      await sweep(target);
+      expect(storedRows(target.kv)).toBe(0);
+    };
+    const locks = vi.spyOn(BuildLock.prototype, 'renew');
+    const target = await targetOf(midway);
+    await expect(linesOf(target.session, RESTORE)).rejects.toThrow('the restore was abandoned');
+    expect(storedRows(target.kv)).toBe(0);
+  });
+
+  it.each([
+    [RESTORE, '42P07'],
+    [CLUSTER, '55000'],
+  ])('if a table is created during %s', async (sql, sqlState) => {
+    const target = await targetOf(async (at) => linesOf(await at.open(), 'CREATE TABLE t ()'));
+    await expect(linesOf(target.session, sql)).rejects.toMatchObject({ sqlState });
+    await linesOf(target.session, 'DROP TABLE t');
+    await expectNoTrace(target);
+  });
+});
+
+it('keeps the tables if all later commits take effect but are reported as ambiguous', async () => {
+  const target = await targetOf(({ kv }) => {
+    const install = kv.install.bind(kv);
+    const failed = new Set<string>();
+    vi.spyOn(kv, 'install').mockImplementation((given, fences) => {
+      const writes = [...given];
+      const ts = install(writes, fences);
+      const [first = ''] = writes[0] ?? [];
+      if (first === '' || failed.has(first)) return ts;
+      failed.add(first);
+      throw new KvError('ambiguous', 'the leader did not answer');
+    });
+  });
+  await expect(linesOf(target.session, RESTORE)).rejects.toMatchObject({ sqlState: '40003' });
+  vi.restoreAllMocks();
+  await sweep(target);
+  expect(await linesOf(target.session, 'SELECT count(*) FROM t')).toEqual([`${ROWS}`]);
+});
+
+it('is not limited by txn_max_bytes, and a backup taken meanwhile restores no rows', async () => {
+  const target = await targetOf(async ({ kv }) => {
+    const third = restoringHarness({ source: kv });
+    expect(await linesOf(await third.open(), CLUSTER)).toEqual([expect.stringMatching(/\|0\|0\|0$/)]);
+    expect(storedRows(third.kv)).toBe(0);
+  });
+  await linesOf(target.session, "SET txn_max_bytes = '64kB'");
+  expect(await linesOf(target.session, RESTORE)).toEqual([expect.stringContaining(`|1|${ROWS}|`)]);
+});
+
+it('restores roles into a new cluster without locking out the operator', async () => {
+  const source = await sourceWith(
+    "CREATE ROLE admin NOLOGIN PASSWORD 'old'; CREATE ROLE app LOGIN PASSWORD 'old' IN ROLE admin",
+    'CREATE TABLE t (); ALTER TABLE t OWNER TO app',
+  );
+  const target = restoringHarness({ source });
+  const session = await target.open();
+  await linesOf(session, "CREATE ROLE app; CREATE ROLE extra; CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'new'");
+  const password = "SELECT rolpassword FROM pg_authid WHERE rolname = 'admin'";
+  const before = await linesOf(session, password);
+  await linesOf(session, 'SET SESSION AUTHORIZATION admin');
+  await linesOf(session, CLUSTER);
+  expect(await linesOf(session, password)).toEqual(before);
+  expect(
+    await linesOf(
+      session,
+      `SELECT rolname, rolsuper, rolcanlogin, rolpassword IS NULL FROM pg_authid WHERE oid > 16000 ORDER BY 1;
+       SELECT current_user, tableowner, pg_has_role('app', 'admin', 'member') FROM pg_tables WHERE tablename = 't'`,
+    ),
+  ).toEqual(['admin|t|t|f', 'app|f|t|f', 'extra|f|f|t', 'admin|app|t']);
+});
+
+it('raises the clock above the backup, unless that is far in the future', async () => {
+  const source = await sourceWith('CREATE TABLE t ()');
+  await source.advanceClock(addMs(source.now(), 600_000));
+  const target = restoringHarness({ source });
+  await linesOf(await target.open(), RESTORE);
+  expect(target.kv.now()).toBeGreaterThan(source.now());
+  await source.advanceClock(addMs(source.now(), 86_400_000));
+  const other = await restoringHarness({ source }).open();
+  await expect(linesOf(other, RESTORE)).rejects.toThrow('the backup ends 1450 minutes after');
+});
+
+it('continues a sequence after the values that a node had reserved', async () => {
+  const insert = 'INSERT INTO t DEFAULT VALUES RETURNING id';
+  const source = await sourceWith('CREATE TABLE t (id serial PRIMARY KEY)', insert, insert, insert);
+  const session = await restoringHarness({ source }).open();
+  await linesOf(session, RESTORE);
+  expect(Number(await linesOf(session, insert))).toBeGreaterThan(32);
+});
+
+it('leaves out an index that was being built', async () => {
+  const source = await sourceWith('CREATE TABLE t (n int); CREATE INDEX half ON t (n)');
+  await editCatalog(source, (txn) =>
+    editDescriptors(txn, (field, value) =>
+      field === 'indexes' ? (value as object[]).map((each) => ({ ...each, isBuilding: true })) : value,
+    ),
+  );
+  const session = await restoringHarness({ source }).open();
+  await linesOf(session, CLUSTER);
+  expect(await linesOf(session, "SELECT to_regclass('half') IS NULL")).toEqual(['t']);
+});
+
+it.each([CLUSTER, RESTORE])('completes the catalog of an older release in %s', async (sql) => {
+  const source = await sourceWith(
+    "CREATE SEQUENCE s; CREATE TABLE t (id int DEFAULT nextval('s')); CREATE FUNCTION f() RETURNS int RETURN (TABLE t)",
+  );
+  await removeDependencyGraph(source);
+  const session = await restoringHarness({ source }).open();
+  await linesOf(session, 'CREATE TABLE earlier (); DROP TABLE earlier');
+  await linesOf(session, sql);
+  expect(await linesOf(session, 'SELECT * FROM quorate_check_catalog()')).toEqual([]);
+  await expect(linesOf(session, 'DROP SEQUENCE s')).rejects.toMatchObject({ sqlState: '2BP01' });
+});
+
+it.each(['dependency-graph'])('restores the final state of the script %s', async (name) => {
+  const script = readFileSync(new URL(`../../../golden/sql/${name}.txt`, import.meta.url), 'utf8');
+  expect(await restoreDifferences(script)).toEqual([]);
+});
