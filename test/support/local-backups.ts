@@ -25,7 +25,11 @@ export interface HistoryOptions {
 /** Returns sessions on a new store, which can restore from a store's history. */
 export function restoringHarness(history: HistoryOptions = {}, options?: LocalKvOptions): Harness {
   const { kv, time } = makeHarness(options);
-  const source = history.source ?? kv;
+  return harnessOver(kv, time, undefined, undefined, backupsOf(history.source ?? kv, history));
+}
+
+/** Returns a backup service that can only open the history of `source`. */
+export function backupsOf(source: LocalKv, history: HistoryOptions): Backups {
   const backups = {
     open(_location, { asOf }) {
       const endTs = source.now();
@@ -40,7 +44,7 @@ export function restoringHarness(history: HistoryOptions = {}, options?: LocalKv
       });
     },
   } satisfies Pick<Backups, 'open'>;
-  return harnessOver(kv, time, undefined, undefined, backups as unknown as Backups);
+  return backups as unknown as Backups;
 }
 
 function partsOf(source: LocalKv, spans: readonly Span[], ts: Timestamp): PackedRows[] {
