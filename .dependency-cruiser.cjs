@@ -24,6 +24,7 @@ const SQL_LAYERS = [
   'routines',
   'optimize',
   'exec',
+  'feed',
   'plan',
   'ddl',
   'pg-catalog',

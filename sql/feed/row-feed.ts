@@ -1,0 +1,202 @@
+/**
+ * The row feed: the committed changes of some tables as decoded rows, in whole transactions and in commit order. It
+ * reads a key-value feed over the tables and their descriptors. A descriptor sorts before the rows of its transaction.
+ *
+ * - A transaction has one net change for each row. A changed primary key is a delete and an insert.
+ * - Only the primary index of the descriptor counts. A new primary index, as after TRUNCATE or a new primary key, is a
+ *   truncate followed by inserts of its rows. A rewrite in place is an update of each row.
+ * - A schema change that writes no rows is not a change. Neither is DROP TABLE, after which the table is silent.
+ *
+ * The feed checks no privileges, and does not expand a partitioned table into its partitions.
+ */
+import { must } from '../../src/base/assert.ts';
+import { TABLES_SPAN, tableIdOf, tablePrefix, tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import type { ScratchFiles } from '../../src/base/scratch.ts';
+import { pointSpan, type Key } from '../../src/base/span.ts';
+import { maxTimestamp, minTimestamp, type Timestamp } from '../../src/base/timestamp.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
+import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
+import type { Row } from '../types/datum.ts';
+import { RowOrder } from './row-order.ts';
+import { TableHistory } from './table-history.ts';
+import { UniqueSwaps } from './unique-swaps.ts';
+
+export interface RowFeedOptions extends Pick<FeedOptions, 'after' | 'isPrompt' | 'signal'> {
+  /** The OID of the tables' database. */
+  readonly database: number;
+  readonly tableIds: readonly number[];
+  /** Without scratch files, a whole transaction is sorted in memory. */
+  readonly scratch: ScratchFiles | undefined;
+}
+
+export interface RowChange {
+  readonly kind: 'truncate' | 'delete' | 'update' | 'insert';
+  /** The commit timestamp. */
+  readonly ts: Timestamp;
+  /** The table as of the commit, and the new row of an update or insert, with a value for each of its columns. */
+  readonly table: TableDescriptor;
+  readonly row: Row | undefined;
+  /** The table just before the commit, and the old row of an update or delete, with a value for each of its columns. */
+  readonly oldTable: TableDescriptor;
+  readonly old: Row | undefined;
+}
+
+export interface RowBatch {
+  /** In the order of `row-order.ts`. Changes above `resolved` belong to a transaction that continues in the next batch. */
+  readonly changes: readonly RowChange[];
+  /** Every commit at or below this timestamp is complete with this batch. A new feed can start from here. */
+  readonly resolved: Timestamp;
+}
+
+type FeedSource = Pick<KvClient, 'begin' | 'feed' | 'now'>;
+
+export class RowFeed {
+  readonly #source: KvFeed;
+  readonly #tables: ReadonlyMap<number, TableHistory>;
+  readonly #order: RowOrder;
+  readonly #swaps = new UniqueSwaps();
+  /** Every commit at or below `#received` is in `#order`, or was delivered. Those up to `#resolved` were delivered. */
+  #received: Timestamp;
+  #resolved: Timestamp;
+  #isClosed = false;
+
+  /** Throws 72000 if a table did not exist at `options.after`. The feed and this call can also throw `KvError`. */
+  static async open(kv: FeedSource, options: RowFeedOptions): Promise<RowFeed> {
+    const { database, after, isPrompt = false, signal } = options;
+    const ids = [...new Set(options.tableIds)].sort((a, b) => a - b);
+    const keys = ids.map((id) => new DatabaseKeys(database).descriptor(id));
+    const { ts, values } = await readNoLaterThan(kv, keys, options);
+    const tables = new Map(ids.map((id, i) => [id, new TableHistory(requireTable(id, values[i]))]));
+    const spans = [...keys.map(pointSpan), ...ids.map(tableSpan)];
+    const source = kv.feed({ spans, after: ts, wantsOld: true, isPrompt, signal });
+    return new RowFeed(source, tables, new RowOrder(options.scratch), after);
+  }
+
+  private constructor(
+    source: KvFeed,
+    tables: ReadonlyMap<number, TableHistory>,
+    order: RowOrder,
+    after: Timestamp,
+  ) {
+    this.#source = source;
+    this.#tables = tables;
+    this.#order = order;
+    this.#received = after;
+    this.#resolved = after;
+  }
+
+  /** Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. */
+  async next(): Promise<RowBatch> {
+    while (this.#received <= this.#resolved) await this.#receive(await this.#source.next());
+    const taken = await this.#order.take(this.#received);
+    // A closed spool looks empty, which must not pass for the end of a transaction.
+    if (this.#isClosed) throw new KvError('cancelled', 'the feed was closed');
+    const changes = taken.changes.map((change) => this.#decode(change));
+    this.#resolved = taken.resolved;
+    for (const history of this.#tables.values()) history.trim(this.#resolved);
+    return { changes, resolved: this.#resolved };
+  }
+
+  /** Frees the feed's memory and scratch files. It must also be called after an error or a cancellation. */
+  close(): void {
+    this.#isClosed = true;
+    this.#source.close();
+    this.#order.close();
+  }
+
+  async #receive({ changes, resolved }: FeedBatch): Promise<void> {
+    const rows: FeedChange[] = [];
+    for (const change of changes) {
+      if (change.key < TABLES_SPAN.start) this.#receiveDescriptor(change, rows);
+      else if (change.ts > this.#resolved) this.#receiveRow(change, rows);
+    }
+    this.#swaps.finishUpTo(resolved, rows);
+    await this.#order.add(rows);
+    this.#received = maxTimestamp(this.#received, resolved);
+  }
+
+  #receiveDescriptor({ key, ts, value }: FeedChange, rows: FeedChange[]): void {
+    const id = idOfDescriptorKey(key);
+    const history = must(this.#tables.get(id));
+    const before = history.before(ts);
+    const after = value && requireTable(id, value);
+    history.add(ts, after);
+    if (after !== undefined && after.primary.id !== before?.primary.id && ts > this.#resolved) {
+      rows.push({ key: tablePrefix(id), ts, value: undefined, old: undefined });
+    }
+  }
+
+  #receiveRow(change: FeedChange, rows: FeedChange[]): void {
+    // The transaction inserted the row and deleted it again.
+    if (change.value === undefined && change.old === undefined) return;
+    const table = this.#historyOf(change.key).after(change.ts);
+    if (table !== undefined && change.key.startsWith(codecOf(table).prefix)) {
+      this.#swaps.add(table, change, rows);
+    }
+  }
+
+  #decode({ key, ts, value, old }: FeedChange): RowChange {
+    const history = this.#historyOf(key);
+    const table = must(history.after(ts));
+    const oldTable = must(history.before(ts));
+    return {
+      kind: value === undefined ? (old ? 'delete' : 'truncate') : old ? 'update' : 'insert',
+      ts,
+      table,
+      row: value && codecOf(table).readRow({ key, value }),
+      oldTable,
+      old: old && codecOf(oldTable).readRow({ key, value: old }),
+    };
+  }
+
+  #historyOf(key: Key): TableHistory {
+    return must(this.#tables.get(must(tableIdOf(key))));
+  }
+}
+
+/**
+ * Reads the keys at `after`. If that is ahead of this node's clock, which a client's timestamp must not forward, it
+ * reads them at a current snapshot. The feed then starts there, and skips the rows up to `after`.
+ */
+async function readNoLaterThan(
+  kv: FeedSource,
+  keys: readonly Key[],
+  { after, signal }: RowFeedOptions,
+): Promise<{ ts: Timestamp; values: readonly (Uint8Array | undefined)[] }> {
+  const ts = after <= kv.now() ? after : minTimestamp(after, await currentSnapshot(kv, signal));
+  const txn = kv.begin({ txnMaxBytes: 1, signal, asOf: ts });
+  try {
+    return { ts, values: await txn.getMany(keys, undefined) };
+  } finally {
+    txn.rollback();
+  }
+}
+
+async function currentSnapshot(kv: FeedSource, signal: AbortSignal): Promise<Timestamp> {
+  const txn = kv.begin({ txnMaxBytes: 1, signal });
+  try {
+    return await txn.pinSnapshot();
+  } finally {
+    txn.rollback();
+  }
+}
+
+function requireTable(id: number, value: Uint8Array | undefined): TableDescriptor {
+  if (value === undefined) {
+    throw new SqlError(
+      SQLSTATE.SNAPSHOT_TOO_OLD,
+      `the table with OID ${id} did not exist at the start of the feed`,
+      { hint: 'Start the feed after the table was created or restored.' },
+    );
+  }
+  const found = decodeDescriptor(value);
+  if (found.kind === 'table') return found;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `the object with OID ${id} is not a table`);
+}

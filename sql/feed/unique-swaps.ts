@@ -1,0 +1,68 @@
+/**
+ * Replaces updates that could fail on a consumer. A transaction can swap the unique keys of two rows, and then no order
+ * of its two net updates is valid. So if it changes a unique column in several rows of a table, each of those updates
+ * becomes a delete and an insert. A single such update is safe, because deletes precede it and inserts follow it.
+ */
+import { must } from '../../src/base/assert.ts';
+import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { isExclusion } from '../catalog/tables/exclusion.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
+import { compileRawDecoder } from '../rowcodec/row-value.ts';
+
+type ChangeTest = (change: FeedChange) => boolean;
+
+const tests = new WeakMap<TableDescriptor, ChangeTest>();
+
+/** Returns whether an update may have changed a column on which a unique or exclusion index depends. */
+function changesUniqueKey(table: TableDescriptor, change: FeedChange): boolean {
+  let test = tests.get(table);
+  if (test === undefined) tests.set(table, (test = compileTest(table)));
+  return test(change);
+}
+
+function compileTest(table: TableDescriptor): ChangeTest {
+  const ids = codecOf(table)
+    .indexes.filter(
+      ({ index }) => index.isUnique || index.timing !== undefined || isExclusion(index),
+    )
+    .flatMap(({ ordinals }) => ordinals.map((ordinal) => must(table.columns[ordinal]).id));
+  if (ids.length === 0) return () => false;
+  const storedForms = compileRawDecoder([...new Set(ids)].sort((a, b) => a - b));
+  return ({ value, old }) => {
+    if (value === undefined || old === undefined) return false;
+    const before = storedForms(old);
+    return storedForms(value).some((each, i) => each !== before[i]);
+  };
+}
+
+export class UniqueSwaps {
+  /** The transaction and table of the last update of a unique key. `first` is held back while it is the only one. */
+  #current: { ts: Timestamp; tableId: number; first: FeedChange | undefined } | undefined;
+
+  /** Appends the change, or its replacement, to `out`. Changes must arrive in order of timestamp and key. */
+  add(table: TableDescriptor, change: FeedChange, out: FeedChange[]): void {
+    if (!changesUniqueKey(table, change)) {
+      out.push(change);
+      return;
+    }
+    const current = this.#current;
+    if (current?.ts !== change.ts || current.tableId !== table.id) {
+      this.finishUpTo(change.ts, out);
+      this.#current = { ts: change.ts, tableId: table.id, first: change };
+      return;
+    }
+    for (const update of current.first === undefined ? [change] : [current.first, change]) {
+      out.push({ ...update, value: undefined }, { ...update, old: undefined });
+    }
+    current.first = undefined;
+  }
+
+  /** Appends the update that was held back, if its commit is at or below `ts`. */
+  finishUpTo(ts: Timestamp, out: FeedChange[]): void {
+    if (this.#current === undefined || this.#current.ts > ts) return;
+    if (this.#current.first !== undefined) out.push(this.#current.first);
+    this.#current = undefined;
+  }
+}
