@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
 import type { Fault } from '../../src/app/sim/faults.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Reshape } from '../../src/app/sim/reshaper.ts';
@@ -30,6 +31,8 @@ interface Attack {
   readonly thinkMs?: number;
   /** A shorter run, for the same reason. */
   readonly minutes?: number;
+  readonly nodes?: number;
+  readonly settings?: Partial<NodeSettings>;
   readonly seed: number;
 }
 
@@ -37,11 +40,21 @@ const SLOW = 400;
 const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
 const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
+/** Five nodes, so that a range's replicas can move and can differ from the acceptors. The feeds bring their own writer. */
+const MOVING = { workloads: [], nodes: 5, reshapes: ['move'] } as const;
 const ATTACKS: readonly Attack[] = [
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 40 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   { rule: 'CLOCK-5', workloads: ['many-readers'], faults: ['suspend and isolate'], seed: 17 },
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 28 },
+  { rule: 'FEED-1', workloads: ['bank'], faults: [], thinkMs: SLOW, seed: 1 },
+  { rule: 'FEED-2', workloads: [], faults: ['hidden transfer'], seed: 1 },
+  { rule: 'FEED-3', ...MOVING, faults: ['slow outbound links'], seed: 6 },
+  { rule: 'FEED-4', workloads: [], faults: ['shuffle'], seed: 1 },
+  { rule: 'FEED-5', workloads: ['table-changes'], faults: [], seed: 1 },
+  { rule: 'FEED-6', workloads: [], faults: [], settings: { retentionMs: 1000 }, seed: 1 },
+  { rule: 'FEED-7', workloads: ['table-changes'], faults: [], seed: 1 },
+  { rule: 'FEED-8', ...MOVING, faults: ['shuffle'], seed: 1 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['crash after commit'], seed: 7 },
   { rule: 'LEASE-2', workloads: ['many-readers'], faults: ['transfer and isolate'], seed: 12 },
   { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 19 },
@@ -144,6 +157,8 @@ async function find({
   reshapes = [],
   thinkMs = THINK_MIN_MS,
   minutes = MINUTES,
+  nodes,
+  settings,
   seed,
 }: Attack): Promise<number | undefined> {
   for (let at = seed; at < seed + SEEDS_MAX; at++) {
@@ -155,6 +170,9 @@ async function find({
       workloads: made,
       faults,
       reshapes,
+      nodes,
+      settings,
+      hasFeeds: rule.startsWith('FEED'),
     };
     const { failure } = await withBroken(rule, () => simulate(options));
     if (failure !== undefined) return at;

@@ -7,6 +7,7 @@ import type { SimulationReport } from '../../src/app/sim/simulation.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { loads } from '../../src/app/sim/workloads/loads.ts';
+import { tableChanges } from '../../src/app/sim/workloads/table-changes.ts';
 import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts';
 
 /** Half of the default seeds include membership changes and replica moves. */
@@ -82,6 +83,24 @@ describe('the simulator', () => {
       const workloads = [loads()];
       const options = { seed, minutes: MINUTES, thinkMs: THINK_MS, workloads, reshapes: [] };
       const { failure, story, reached } = await simulate(options);
+      expect(failure, story.join('\n')).toBeUndefined();
+      for (const probe of reached) missed.delete(probe);
+    }
+    expect([...missed]).toEqual([]);
+  });
+
+  it('finds no violation in feeds, with ties, transactions that span batches, and reads from disk', async () => {
+    const missed = new Set(PROBES.filter((probe) => probe.startsWith('feed:')));
+    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+      const { failure, story, reached } = await simulate({
+        seed,
+        minutes: 0.15,
+        thinkMs: DRAWN_THINK_MS,
+        workloads: [tableChanges],
+        faults: ['crash', 'split', 'hidden transfer'],
+        settings: SHORT_LIVED,
+        hasFeeds: true,
+      });
       expect(failure, story.join('\n')).toBeUndefined();
       for (const probe of reached) missed.delete(probe);
     }

@@ -100,6 +100,8 @@ export class EmbeddedCluster {
   onCommit: ((node: number) => void) | undefined;
   /** Called for each statement that a client sends. */
   onStatement: StatementWatcher | undefined;
+  /** Called with each node that starts, before it applies any log entry. */
+  onStart: ((node: QuorateNode) => void) | undefined;
   readonly #options: ClusterOptions;
   #joins = 0;
 
@@ -280,6 +282,7 @@ export class EmbeddedCluster {
       return undefined;
     });
     if (node === undefined) return false;
+    this.onStart?.(node);
     await this.world.settle(node.start());
     machine.process = process;
     machine.node = node;

@@ -57,6 +57,8 @@ export const LASTING_FAULTS = [
   'reset connections',
   'short outcome horizon',
   'delayed split election',
+  'hidden transfer',
+  'slow outbound links',
 ] as const;
 export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 
@@ -94,6 +96,8 @@ export class FaultInjector {
   readonly #kinds: readonly Fault[];
   readonly #isStorageSlow: boolean;
   readonly #areConnectionsReset: boolean;
+  readonly #hidesTransfers: boolean;
+  readonly #slowsOutboundLinks: boolean;
   readonly #splitElections: SplitElectionDelay | undefined;
   readonly #split: () => void;
   readonly #reshaper: Reshaper;
@@ -123,6 +127,8 @@ export class FaultInjector {
     this.#kinds = options.kinds.filter((kind) => FAULTS.some((each) => each === kind));
     this.#isStorageSlow = options.kinds.includes('slow storage');
     this.#areConnectionsReset = options.kinds.includes('reset connections');
+    this.#slowsOutboundLinks = options.kinds.includes('slow outbound links');
+    this.#hidesTransfers = options.kinds.includes('hidden transfer');
     if (this.#areConnectionsReset) {
       cluster.net.connectMs = () => world.random.next() ** 2 * CONNECT_MAX_MS;
     }
@@ -147,6 +153,8 @@ export class FaultInjector {
     if (this.flips !== undefined) await this.flips.next();
     if (this.#isStorageSlow) this.#slowStorage();
     if (this.#splitElections !== undefined) this.#delaySplitElections(this.#splitElections);
+    if (this.#hidesTransfers) this.#hideTransfer();
+    if (this.#slowsOutboundLinks) this.#delayMessagesFromFastest();
     if (this.#kinds.length > 0) await this.#beginSome();
     if (this.#areConnectionsReset) this.#resetConnections();
   }
@@ -493,6 +501,27 @@ export class FaultInjector {
     for (const from of others) net.clog(from.id, id, delayMs);
   }
 
+  /**
+   * Moves leaderships to the node with the fastest wall clock, and delays its messages to all nodes but one. It can then
+   * commit an entry long before a majority of the acceptors has seen the entry's timestamp.
+   */
+  #delayMessagesFromFastest(): void {
+    const { random } = this.#world;
+    const [first, ...others] = this.#cluster
+      .alive()
+      .sort((a, b) => b.clock.wallMs() - a.clock.wallMs());
+    const [spared] = others.splice(random.int(0, Math.max(0, others.length - 1)), 1);
+    if (first === undefined || spared === undefined) return;
+    const delayMs = random.int(20, 150);
+    this.#note(
+      'slow outbound links',
+      `node ${first.id} is asked to lead all its ranges, and its messages to all but node ${spared.id} are delayed by ${delayMs} ms`,
+    );
+    for (const group of first.node?.store.groups() ?? [])
+      this.#requestTransfer(first, group, first.id);
+    for (const { id } of others) this.#cluster.net.clog(first.id, id, delayMs);
+  }
+
   /** Kills all nodes at once. Half of the time, their wall clocks are also set back. */
   #killAll(): void {
     const { random } = this.#world;
@@ -533,6 +562,31 @@ export class FaultInjector {
       else for (const { id } of others) net.cut(id, from.id);
     };
     watch();
+  }
+
+  /**
+   * Transfers a leadership, and drops the range's Raft messages to the old leader once it has sent `TimeoutNow`. The old
+   * leader stays reachable for all other requests, and does not know that it has been deposed.
+   */
+  #hideTransfer(): void {
+    const [from, group] = this.#leadership() ?? [];
+    const others = group?.state.descriptor.replicas.filter((id) => id !== from?.id) ?? [];
+    const to = others[this.#world.random.int(0, Math.max(0, others.length - 1))];
+    if (from?.node === undefined || group === undefined || to === undefined) return;
+    this.#note(
+      'hidden transfer',
+      `node ${from.id} transfers the leadership of range ${group.rangeId} to node ${to}, and does not learn the result`,
+    );
+    const { store } = from.node;
+    const deliver = store.onRaftMessage.bind(store);
+    const round = this.#round;
+    let isHidden = false;
+    store.onRaftMessage = (sender, range, bytes) => {
+      isHidden ||= group.raft.hasSentTimeoutNow;
+      if (!isHidden || range !== group.rangeId || this.#round !== round)
+        deliver(sender, range, bytes);
+    };
+    this.#requestTransfer(from, group, to);
   }
 
   /** Suspends a leader's machine. When it resumes, it is still partitioned from the cluster. */

@@ -32,6 +32,7 @@ import { Recorder } from './recorder.ts';
 import type { Reshape } from './reshaper.ts';
 import { RESHAPES, AGGRESSIVE_PLACEMENT } from './reshaper.ts';
 import type { BulkSizes } from '../../base/bulk-sizes.ts';
+import { FeedChecker, drawFeeds } from './feeds/feed-checker.ts';
 import type { SmallBulk } from './small-bulk.ts';
 import { drawSmallBulk, fewRowLocks, withBulkSizes } from './small-bulk.ts';
 import type { Workload, WorkloadContext } from './workload.ts';
@@ -55,6 +56,8 @@ export interface SimulationOptions {
   readonly settings?: Partial<NodeSettings> | undefined;
   /** The number of row locks after which a transaction gets span locks. Overrides the random choice. */
   readonly rowLocks?: number | undefined;
+  /** Whether feeds run beside the workloads. By default they do in some of the runs with random workloads. */
+  readonly hasFeeds?: boolean | undefined;
   /** Duration of the fault injection phase, in virtual minutes. */
   readonly minutes: number;
   /** Called with each line of the fault log as it is written. */
@@ -119,6 +122,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['routines', 0.1],
   ['deferred-updates', 0.1],
   ['predicates', 0.3],
+  ['table-changes', 0.2],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;
@@ -137,6 +141,10 @@ const RESETTING_SHARE = 0.3;
 const SHORT_HORIZON_SHARE = 0.4;
 /** Fraction of runs with splits in which the new right range's first election is delayed. */
 const DELAYED_SPLIT_ELECTION_SHARE = 0.4;
+/** Fraction of random-fault runs in which a leader is deposed in every round without learning it. */
+const HIDDEN_TRANSFER_SHARE = 0.15;
+/** Fraction of random-fault runs in which the node with the fastest clock reaches most other nodes slowly. */
+const SLOW_OUTBOUND_SHARE = 0.1;
 /**
  * Idle time before a range quiesces, chosen by the seed in rotation. The short values let ranges quiesce between two
  * requests.
@@ -158,6 +166,7 @@ class Simulation {
   readonly #workloads: readonly Workload[];
   readonly #injector: FaultInjector;
   readonly #checker: ReplicaChecker;
+  readonly #feeds: FeedChecker | undefined;
   readonly #history: Recorder;
   readonly #settings: Partial<NodeSettings>;
   /**
@@ -197,15 +206,22 @@ class Simulation {
     this.#bulk = this.#workloads.some(({ isBulk }) => isBulk)
       ? drawSmallBulk(random, options.seed)
       : undefined;
-    this.#sizes = { ...this.#bulk?.sizes, ...drawRowLocks(options) };
+    const feeds = drawFeeds(options);
+    this.#sizes = { ...feeds?.sizes, ...this.#bulk?.sizes, ...drawRowLocks(options) };
     this.#horizonMs = kinds.includes('short outcome horizon')
       ? pick(ownRandom, SHORT_HORIZONS_MS)
       : undefined;
     const placement = reshapes.includes('placement') ? AGGRESSIVE_PLACEMENT : {};
-    const settings = { ...drawn, ...placement, ...this.#bulk?.settings, ...options.settings };
+    const settings = {
+      ...drawn,
+      ...placement,
+      ...feeds?.settings,
+      ...this.#bulk?.settings,
+      ...options.settings,
+    };
     this.#settings = settings;
     this.#toleratedSqlStates = settings.retentionMs === undefined ? [] : ['72000'];
-    const hasScratch = this.#bulk !== undefined;
+    const hasScratch = this.#bulk !== undefined || feeds !== undefined;
     this.#cluster = new EmbeddedCluster(this.#world, {
       size,
       settings,
@@ -217,6 +233,7 @@ class Simulation {
     const watcher = options.watcher?.(this.#cluster);
     this.#watcher = watcher;
     this.#history.onTransaction = watcher?.onTransaction.bind(watcher);
+    this.#feeds = feeds && new FeedChecker(this.#cluster, (error) => this.#fail(error));
     this.#checker = new ReplicaChecker(this.#cluster);
     this.#injector = new FaultInjector(this.#world, this.#cluster, {
       kinds,
@@ -226,7 +243,7 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}; ${JSON.stringify({ ...settings, ...this.#sizes, horizonMs: this.#horizonMs })}; ` +
+      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...this.#sizes, horizonMs: this.#horizonMs })}; ` +
       `think time up to ${this.#thinkMs} ms; clock skew up to ${skewMaxMs} ms, clock rate error up to ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
@@ -285,6 +302,7 @@ class Simulation {
       await this.#world.settle(workload.setUp(client, this.#context()));
       client.close();
     }
+    await this.#feeds?.start();
     if (this.#horizonMs !== undefined) shortenOutcomeHorizon(this.#cluster, this.#horizonMs);
     const raftChecker = new RaftChecker(this.#cluster);
     const { maxClockAheadMs = DEFAULT_SETTINGS.maxClockAheadMs } = this.#settings;
@@ -292,6 +310,7 @@ class Simulation {
     this.#observePeriodically(RAFT_EVERY_MS, () => raftChecker.observe());
     this.#observePeriodically(RAFT_EVERY_MS, () => clockChecker.observe());
     this.#observePeriodically(REPLICAS_EVERY_MS, () => this.#checker.observe());
+    if (this.#feeds) this.#observePeriodically(REPLICAS_EVERY_MS, () => this.#feeds?.observe());
     for (const workload of this.#workloads) {
       for (let i = 0; i < workload.clients; i++) clients.push(this.#runClient(workload));
     }
@@ -305,11 +324,16 @@ class Simulation {
     await this.#injector.heal();
     await this.#pass(CALM_MS);
     this.#isOver = true;
+    this.#feeds?.calm();
     await this.#world.settle(all, DRAIN_MS);
     // Stop the placement controller, so that replicas do not move while they are compared.
     for (const { node } of this.#cluster.alive()) node?.placement.stop();
     await this.#injector.flips?.readDamaged();
     await this.#drain();
+    if (this.#feeds !== undefined) {
+      await this.#feeds.finish(() => this.#hasFailed());
+      await this.#drain();
+    }
     for (const workload of this.#workloads) await this.#world.settle(this.#audit(workload));
     await this.#checker.compareVersions(this.#world);
     await this.#checker.checkNoOrphanedRows(this.#world);
@@ -517,6 +541,8 @@ function drawFaults(
   if (lasting.next() < SHORT_HORIZON_SHARE) kinds.push('short outcome horizon');
   if (lasting.next() < DELAYED_SPLIT_ELECTION_SHARE && kinds.includes('split'))
     kinds.push('delayed split election');
+  if (lasting.next() < HIDDEN_TRANSFER_SHARE) kinds.push('hidden transfer');
+  if (lasting.next() < SLOW_OUTBOUND_SHARE) kinds.push('slow outbound links');
   const reshapes = given ?? drawReshapes(seed);
   if (ownRandom.next() >= FLIPPING_SHARE) return { kinds, reshapes };
   const keepsCopies = (kind: Fault | Reshape): boolean => !LOSSES.includes(kind);

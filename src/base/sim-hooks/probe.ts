@@ -25,6 +25,7 @@ export const PROBES = [
   'feed: closed a timestamp on demand',
   'feed: read changes from disk',
   'feed: the changes of one key filled a page',
+  'feed: two commits were tied',
   'replay: every response was identical',
   'replay: a response differed',
   'damage: a damaged leader transferred leadership',

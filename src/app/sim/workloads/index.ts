@@ -18,6 +18,7 @@ import { schema } from './schema.ts';
 import { skew } from './skew.ts';
 import { pipelining } from './pipelining.ts';
 import { deferredUpdates } from './deferred-updates.ts';
+import { tableChanges } from './table-changes.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
 export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
@@ -40,4 +41,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   pipelining,
   'deferred-updates': deferredUpdates,
   predicates,
+  'table-changes': () => tableChanges,
 };

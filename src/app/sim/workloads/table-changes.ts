@@ -1,0 +1,54 @@
+/**
+ * A workload that changes the rows and the definition of one table, often in the same transaction. It truncates the
+ * table, adds, drops and converts columns, and replaces the primary key. Its purpose is to test the row feed.
+ */
+import type { Random } from '../../../base/env/env.ts';
+import type { Workload } from '../workload.ts';
+
+const KEYS = 20;
+/** A column or constraint is missing or already exists, a key is taken, or the table is in use. */
+const EXPECTED_ERRORS = ['42701', '42703', '42704', '42P16', '23505', '55006', '55000'];
+
+function rowChange(random: Random): string {
+  const [id, other, n] = [random.int(1, KEYS), random.int(1, KEYS), random.int(0, 999)];
+  const texts = [
+    `INSERT INTO shapes (id, code, n) SELECT i, i, ${n} FROM generate_series(${id}, ${id + 4}) i ON CONFLICT DO NOTHING`,
+    `UPDATE shapes SET n = ${n} WHERE id BETWEEN ${id} AND ${other}`,
+    `UPDATE shapes SET code = -code WHERE id IN (${id}, ${other})`,
+    `UPDATE shapes SET id = ${other} WHERE id = ${id}`,
+    `DELETE FROM shapes WHERE id IN (${id}, ${other})`,
+  ];
+  return texts[random.int(0, texts.length - 1)] ?? '';
+}
+
+function schemaChange(random: Random): string {
+  const texts = [
+    'TRUNCATE shapes',
+    `ALTER TABLE shapes ADD COLUMN extra integer DEFAULT ${random.int(0, 9)}`,
+    'ALTER TABLE shapes DROP COLUMN extra',
+    'ALTER TABLE shapes ALTER n TYPE numeric USING n + 1',
+    'ALTER TABLE shapes ALTER n TYPE integer',
+    `ALTER TABLE shapes ALTER id TYPE ${random.next() < 0.5 ? 'bigint' : 'integer'}`,
+    'ALTER TABLE shapes DROP CONSTRAINT shapes_pkey',
+    'ALTER TABLE shapes ADD PRIMARY KEY (id)',
+  ];
+  return texts[random.int(0, texts.length - 1)] ?? '';
+}
+
+export const tableChanges: Workload = {
+  name: 'table-changes',
+  clients: 2,
+  async setUp(client) {
+    await client.query(
+      'CREATE TABLE shapes (id integer PRIMARY KEY, code integer UNIQUE, n integer)',
+    );
+    await client.query(`ALTER TABLE shapes SPLIT AT VALUES (${KEYS / 2})`);
+  },
+  async step(client, { random }) {
+    await client.transaction(async () => {
+      for (let count = random.int(1, 3); count > 0; count--) {
+        await client.query(random.next() < 0.15 ? schemaChange(random) : rowChange(random));
+      }
+    }, EXPECTED_ERRORS);
+  },
+};
