@@ -39,7 +39,9 @@ export class TxnFences {
   /** Returns the schema changes for which other nodes need a cache invalidation. */
   invalidations(): readonly NewFence[] {
     const used = new Set(
-      this.#bumps.filter((each) => each.isUnused !== true).map(({ tableId }) => tableId),
+      this.#bumps
+        .filter((each) => each.isUnused !== true || each.isAnnounced === true)
+        .map(({ tableId }) => tableId),
     );
     return this.bumps().filter(({ tableId }) => used.has(tableId));
   }

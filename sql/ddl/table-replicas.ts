@@ -46,7 +46,7 @@ export function* removeReplicaCount(editor: SchemaEditor, table: TableDescriptor
   if (replicaCountOf(table) !== undefined) yield* writeReplicaCount(editor, table.id, undefined);
 }
 
-/** Gives a table copied by CREATE DATABASE the replica count of its template. */
+/** Gives a copied or restored table the replica count of its original. */
 export function* inheritReplicaCount(
   editor: SchemaEditor,
   template: TableDescriptor,

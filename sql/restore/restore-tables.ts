@@ -2,7 +2,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { Ownable, TableDescriptor } from '../catalog/descriptors.ts';
+import type { NamedRelation, Ownable, TableDescriptor } from '../catalog/descriptors.ts';
 import { mayNameRelations, withRelationRenamed } from '../catalog/named-relations.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
@@ -13,14 +13,18 @@ import { decodeDescriptor, encodeDescriptor } from '../catalog/store/descriptor-
 import type { ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.ts';
 import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
+import { updateGraph } from '../ddl/dependency-graph.ts';
 import { kindOfDescriptor, referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
+import { inheritReplicaCount } from '../ddl/table-replicas.ts';
 import { extensionOfFunction } from '../functions/extension-functions.ts';
+import { unusedFence } from '../objects/database/contents.ts';
 import { createExtension } from '../objects/extension/extensions.ts';
 import { extensionOfMember } from '../objects/extension/kind.ts';
 import { withObject } from '../objects/role/owners.ts';
 import { addRoutine } from '../objects/routine/stored-routines.ts';
 import type { RestoredTable } from '../parser/ast/ast-restore.ts';
+import { fullName } from '../parser/names/relation-names.ts';
 import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeReplacer } from '../types/user-types.ts';
@@ -120,13 +124,16 @@ function* updateReferences(
   { reused, embedded }: Needed,
 ): Steps<void> {
   for (const [id, object] of objects) {
-    if (!mayNameRelations(object)) continue;
+    if (!mayNameRelations(object) || object.namedRelations === undefined) continue;
     let holder = object;
-    for (const { relationId } of object.namedRelations ?? []) {
+    const named = new Map<string, NamedRelation>();
+    for (const { relationId, text: before } of object.namedRelations) {
       const relation = objects.get(relationId);
       if (relation !== undefined) holder = withRelationRenamed(holder, relation);
+      const text = relation === undefined ? before : fullName(relation);
+      named.set(text, { text, relationId });
     }
-    objects.set(id, holder);
+    objects.set(id, { ...holder, namedRelations: [...named.values()] });
   }
   const live = new Map(Array.from(reused.values(), (each) => [each.id, each]));
   const replacers = [...reused.values()].flatMap((each) => {
@@ -192,22 +199,36 @@ function* missingSchemas(
   return missing;
 }
 
-function* writeObjects(editor: SchemaEditor, source: BackupDatabase, objects: Objects): Steps<void> {
-  const { txn, catalog, kinds, unsettled } = editor.ports;
-  // Writing a descriptor looks up the relations that its defaults name, so all names come first.
-  for (const object of objects.values()) {
-    for (const [name, entry] of nameEntriesOf(object))
-      yield* editor.takeName(object.schema, name, entry);
-  }
-  for (const object of objects.values()) {
-    if (object.kind === 'routine') yield* addRoutine(editor, object);
-    else if (object.kind === 'sequence') {
-      // The live sequence of which this is a copy may still use the old `stateId`.
-      const stateId = editor.newStateId();
+/**
+ * No session can know the new ids, and the plan has read the names. So this takes no locks, which would cost a request
+ * for each name and each object.
+ */
+function* writeObjects(
+  editor: SchemaEditor,
+  source: BackupDatabase,
+  objects: Objects,
+): Steps<void> {
+  const { txn, lock, catalog, kinds, unsettled } = editor.ports;
+  for (let object of objects.values()) {
+    yield* editor.ports.yieldIfDue();
+    if (object.kind === 'routine') {
+      yield* addRoutine(editor, object);
+      continue;
+    }
+    if (object.kind === 'sequence') {
       const state = source.sequenceStates.get(object.stateId);
-      yield* editor.write({ ...object, stateId });
-      if (state !== undefined) yield* wait(txn.put(catalog.keys.sequence(stateId), state, undefined));
-    } else yield* editor.write(object);
+      // The live sequence of which this is a copy may still use the old `stateId`.
+      object = { ...object, stateId: editor.newStateId() };
+      const key = catalog.keys.sequence(object.stateId);
+      if (state !== undefined) yield* wait(txn.put(key, state, undefined));
+    }
+    const { id, schema, version } = object;
+    yield* wait(txn.bumpFence({ ...unusedFence(id, version), isAnnounced: true }, lock));
+    for (const [name, entry] of nameEntriesOf(object))
+      yield* catalog.writeName(schema, name, entry);
+    yield* catalog.write(object);
+    yield* updateGraph(editor, undefined, object);
+    if (object.kind === 'table') yield* inheritReplicaCount(editor, object, id);
   }
   for (const id of source.isGraphStale ? objects.keys() : []) {
     const written = must(yield* editor.descriptor(id)) as Ownable;

@@ -181,7 +181,8 @@ export function* findNeeded(
 }
 
 function unusable(holder: Ownable, needed: Ownable, problem: string, hint: string): SqlError {
-  const named = (object: Ownable): string => `${kindOf(object)} ${fullName(object)}`;
+  const named = (object: Ownable): string =>
+    `${object.kind === 'routine' ? object.word : kindOf(object)} ${fullName(object)}`;
   return new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
     `cannot restore ${named(holder)} because ${named(needed)} ${problem}`,

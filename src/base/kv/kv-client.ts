@@ -58,6 +58,8 @@ export interface NewFence extends TableFence {
    * no table lock and sends no cache invalidation. The fence check still catches a transaction that does use the table.
    */
   readonly isUnused?: boolean;
+  /** Sends the cache invalidation despite `isUnused`, because a new name may hide a cached one in the search path. */
+  readonly isAnnounced?: boolean;
 }
 
 export interface ScanOptions {
