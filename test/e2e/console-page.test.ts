@@ -91,7 +91,13 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     const waiter = await tab.send(`DELETE FROM ${table}`, 2);
     await tab.panel('Transactions').getByText('blocked by').waitFor();
 
+    await tab.ask("BACKUP TO 'file:shown' WITH (standalone)", 3);
+
     await tab.go('Operate');
+    await tab
+      .panel('Backups')
+      .getByRole('row', { name: /file:shown full .* ago/ })
+      .waitFor();
     await tab.panel('Lock contention').getByText(MARKUP).first().waitFor();
     await tab.panel('Ranges by size').getByText(MARKUP).first().waitFor();
     await tab.page.locator('.plot .pen[d*="L"]').first().waitFor({ state: 'attached' });

@@ -245,7 +245,10 @@ describe('in a cluster that is not a demo', () => {
   let at: Console;
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start();
+    cluster = await ProcessCluster.start({
+      prepare: ({ dir }) =>
+        Promise.resolve({ prefix: [], flags: ['--backup-dir', `${dir}/../backups`] }),
+    });
     at = new Console(cluster.first.httpPort);
   });
 
@@ -292,6 +295,7 @@ describe('in a cluster that is not a demo', () => {
     });
     for (const { metrics } of nodes)
       expect(plotted.filter((name) => !(name in metrics))).toEqual([]);
+    await (await cluster.connect(2)).query("BACKUP TO 'file:all' WITH (continuous)");
     // Metrics about peers appear only from the second sample on.
     await until('all metrics', async () => {
       const { text } = await httpRequest({ port: cluster.first.httpPort, path: '/metrics' });

@@ -4,6 +4,7 @@
  */
 import { isOwnMachine } from '../../base/ip-address.ts';
 import { NO_RESPONSE } from './status.ts';
+import { backupFindings } from './diagnose-backups.ts';
 import type { NodeStatus } from './status.ts';
 
 export interface QueriedNode {
@@ -39,6 +40,7 @@ export function diagnose(
       nodeFindings(node, samplesMin).map((finding) => `node ${node.nodeId}: ${finding}`),
     ),
     ...networkFindings(nodes),
+    ...backupFindings(nodes),
   ];
 }
 

@@ -1,4 +1,6 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
+import type { BackupJobStatus } from '../../base/kv/backups.ts';
+
 export interface RangeStatus {
   readonly rangeId: number;
   readonly generation: number;
@@ -54,8 +56,18 @@ export interface NodeStatus {
    */
   readonly gcLongest: readonly GcPause[];
   readonly ranges: readonly RangeStatus[];
+  /** The backup jobs of the whole cluster. Absent in version 3 and older, and until the node has read them. */
+  readonly backups?: readonly BackupStatus[] | undefined;
   /** Counters since the process started. The manual describes each one. */
   readonly counters: Readonly<Record<string, number>>;
+}
+
+/** A backup job, without its error, which only superusers may see. */
+export interface BackupStatus extends Pick<BackupJobStatus, 'location' | 'kind' | 'state'> {
+  /** The age of the newest restorable point. Absent if there is none yet. */
+  readonly restorableAgeMs?: number | undefined;
+  /** The age of the resolved timestamp of the job's feed. Absent unless the job is reading its feed. */
+  readonly feedLagMs?: number | undefined;
 }
 
 export interface PeerStatus {

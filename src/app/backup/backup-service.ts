@@ -2,16 +2,14 @@
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { DamagedFile, exists } from '../../../storage/backup/archive.ts';
 import type { Chain } from '../../../storage/backup/chains.ts';
-import { isUnreadable, listChains, segmentsBetween } from '../../../storage/backup/chains.ts';
-import { readHeader } from '../../../storage/backup/manifest.ts';
+import { listChains } from '../../../storage/backup/chains.ts';
+import { listIntervals } from '../../../storage/backup/listing.ts';
 import { sourceOfChain } from '../../../storage/backup/names.ts';
-import { prefetch } from '../../../storage/backup/prefetch.ts';
 import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
 import { Snapshot } from '../../../storage/backup/snapshot.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
 import { parseBackupLocation } from '../../base/kv/backup-location.ts';
 import type {
-  BackupInterval,
   BackupJobStatus,
   BackupListing,
   BackupRequest,
@@ -29,6 +27,7 @@ import { SINCE } from '../../base/version.ts';
 import type { BackupHost } from './backup-host.ts';
 import { archiveAt, cancellable } from './backup-host.ts';
 import { droppedIndexOf } from './full-scan.ts';
+import { JobMonitor } from './job-monitor.ts';
 import { JobRequests } from './job-requests.ts';
 import type { Job } from './job-rows.ts';
 import { JobRows } from './job-rows.ts';
@@ -38,6 +37,7 @@ import { OpenSnapshot } from './open-snapshot.ts';
 import { BACKUP_QUESTIONS } from './questions.ts';
 
 export class BackupService implements Backups {
+  readonly monitor: JobMonitor;
   readonly #host: BackupHost;
   readonly #rows: JobRows;
   readonly #scheduler: JobScheduler;
@@ -48,6 +48,7 @@ export class BackupService implements Backups {
     this.#rows = new JobRows(host.kv);
     this.#scheduler = new JobScheduler(host, this.#rows);
     this.#requests = new JobRequests(host, this.#rows, this.#scheduler);
+    this.monitor = new JobMonitor(host, this.#scheduler);
   }
 
   /** Looks for jobs to resume. Call it once the node can read. */
@@ -62,6 +63,7 @@ export class BackupService implements Backups {
 
   stop(): Promise<void> {
     this.drain();
+    this.monitor.stop();
     return this.#scheduler.stop();
   }
 
@@ -116,16 +118,7 @@ export class BackupService implements Backups {
   }
 
   list(location: string, signal: AbortSignal): Promise<BackupListing> {
-    return this.#at(location, signal, async (archive) => {
-      const chains = (await listChains(archive)).filter(({ isEstablished }) => isEstablished);
-      const problems = chains.flatMap(({ gaps }) => gaps.map(({ error }) => error));
-      const intervals: BackupInterval[] = [];
-      for await (const found of prefetch(chains, (chain) => intervalsOf(archive, chain, problems)))
-        intervals.push(...found);
-      const newer = problems.find(({ code }) => code === 'newer_format');
-      if (newer !== undefined) throw newer;
-      return { intervals, problems };
-    });
+    return this.#at(location, signal, listIntervals);
   }
 
   verify(location: string, options: VerifyOptions): Promise<VerifyResult> {
@@ -177,35 +170,4 @@ async function lostNewest(
   return (await exists(archive, manifest))
     ? undefined
     : new DamagedFile(archive, manifest, 'is missing');
-}
-
-/** An interval begins at its first full backup with a readable manifest. */
-async function intervalsOf(
-  archive: Archive,
-  { name, intervals, fulls, segments }: Chain,
-  problems: BackupError[],
-): Promise<BackupInterval[]> {
-  const found: BackupInterval[] = [];
-  for (const { from, to } of intervals) {
-    const within = fulls.filter(({ ts }) => from <= ts && ts <= to);
-    for (const [i, full] of within.entries()) {
-      try {
-        const { clusterId, key } = await readHeader(archive, full);
-        found.push({
-          restorableFrom: full.ts,
-          restorableTo: to,
-          fulls: within.length - i,
-          segments: segmentsBetween({ segments }, full.ts, to).length,
-          key: key?.name,
-          clusterId,
-          chain: name,
-        });
-        break;
-      } catch (error) {
-        if (!isUnreadable(error)) throw error;
-        problems.push(error);
-      }
-    }
-  }
-  return found;
 }

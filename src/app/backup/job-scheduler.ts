@@ -47,6 +47,8 @@ export class JobScheduler {
   readonly changes: Wakeup;
   /** The open snapshots of this node. */
   readonly restores = new Set<Activity>();
+  /** Called with the job rows after each read. */
+  onRead: ((jobs: readonly Job[]) => void) | undefined;
   readonly #host: BackupHost;
   readonly #rows: JobRows;
   readonly #abort = new AbortController();
@@ -157,6 +159,7 @@ export class JobScheduler {
   async #lookAtJobs(): Promise<boolean> {
     const { env, kv } = this.#host;
     const { jobs } = await this.#rows.list(this.#abort.signal);
+    this.onRead?.(jobs);
     const active = jobs.filter(({ state }) => state === 'active');
     const nowMs = env.clock.monotonicMs();
     const watched = new Map<string, Watched>();

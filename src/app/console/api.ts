@@ -5,6 +5,7 @@
  * The page and its static files are under `/console/`. POST bodies are `application/json`. Any response other than 200
  * is a line of plain text that explains the error to the user.
  */
+import type { BackupStatus } from '../admin/status.ts';
 import type { PackedReplay } from './packed-replay.ts';
 import type { ClusterSnapshot } from './cluster-snapshot.ts';
 import type { ScenarioName } from './replay.ts';
@@ -200,6 +201,8 @@ export interface Activity {
   readonly slow: readonly SlowStatement[];
   readonly contention: readonly Contention[];
   readonly ranges: readonly RangeLoad[];
+  /** Absent unless the session belongs to a superuser. */
+  readonly backups?: readonly BackupJob[] | undefined;
   readonly problems: readonly string[];
 }
 
@@ -231,6 +234,15 @@ export interface Contention {
   /** Process ids of the sessions that hold the lock. */
   readonly holders: readonly number[];
   readonly waiters: readonly number[];
+}
+
+/** A backup job or a running restore. */
+export interface BackupJob extends BackupStatus {
+  readonly nodeId?: number | undefined;
+  /** Progress of a running full backup or restore. The total is an estimate. */
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+  readonly error?: string | undefined;
 }
 
 export interface RangeLoad {

@@ -76,6 +76,7 @@ export class NodeConsole {
       accept: (socket) => node.accept(socket),
       cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
       notableRanges: () => this.#notableRanges(),
+      backupJobs: () => node.backups?.monitor.jobs(),
     });
   }
 

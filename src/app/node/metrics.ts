@@ -1,9 +1,9 @@
 /**
  * Renders a node's status in the Prometheus text format, for `GET /metrics`. Metric names are derived from the counter
  * names by Prometheus conventions: base units, the unit as a suffix, and `_total` for counters. Labels identify only
- * nodes and the cluster, which bounds the number of series.
+ * nodes, the cluster and backup jobs, which bounds the number of series.
  */
-import type { NodeStatus, PeerStatus } from '../admin/status.ts';
+import type { BackupStatus, NodeStatus, PeerStatus } from '../admin/status.ts';
 import { descriptionOf } from '../../base/counter-descriptions.ts';
 
 type Labels = Readonly<Record<string, string | number>>;
@@ -80,6 +80,26 @@ export const STATUS_GAUGES: readonly Gauge[] = [
     'Memory of buffers outside the V8 heap.',
     (s) => s.memory.externalBytes,
   ],
+  [
+    'quorate_backup_restorable_age_seconds',
+    'Age of the newest point to which the backup in the label "location" can be restored.',
+    perBackup(({ restorableAgeMs }) => secondsOf(restorableAgeMs)),
+  ],
+  [
+    'quorate_backup_feed_lag_seconds',
+    'How far the change feed of the backup job in the label "location" is behind.',
+    perBackup(({ feedLagMs }) => secondsOf(feedLagMs)),
+  ],
+  [
+    'quorate_backup_job_info',
+    'Always 1. The labels "location", "kind" and "state" describe a backup job.',
+    (s) => (s.backups ?? []).map(({ location, kind, state }) => [{ location, kind, state }, 1]),
+  ],
+  [
+    'quorate_backup_jobs_failing',
+    'Backup jobs of the cluster that have failed or are retrying after an error.',
+    (s) => (s.backups ?? []).filter(({ state }) => ['failed', 'retrying'].includes(state)).length,
+  ],
 ];
 
 /** Status counters that can decrease, and so are exported as gauges. */
@@ -114,6 +134,16 @@ function perPeer(read: (peer: PeerStatus) => number | undefined): (status: NodeS
     peers.flatMap((peer) => {
       const value = read(peer);
       return value === undefined ? [] : [[{ node: peer.nodeId }, value] as const];
+    });
+}
+
+function perBackup(
+  read: (job: BackupStatus) => number | undefined,
+): (status: NodeStatus) => Sample[] {
+  return ({ backups = [] }) =>
+    backups.flatMap((job) => {
+      const value = read(job);
+      return value === undefined ? [] : [[{ location: job.location }, value] as const];
     });
 }
 

@@ -1,5 +1,6 @@
 /** Builds the response to `GET /status` from the state of the node's components. */
 import type {
+  BackupStatus,
   MemoryStatus,
   NetworkStatus,
   NodeStatus,
@@ -7,6 +8,7 @@ import type {
   ProcessUsage,
   RangeStatus,
 } from '../admin/status.ts';
+import type { MonitoredJob } from '../backup/job-monitor.ts';
 import type { DescribedCounters } from '../../base/counter-descriptions.ts';
 import { nodeId } from '../../base/ids.ts';
 import { formatKey } from '../../base/span.ts';
@@ -43,6 +45,7 @@ export interface NodeParts {
   /** Placement's explanation for each replica, in the order of `store.groups()`. */
   readonly explained: readonly ReplicaReport[];
   readonly protections: ProtectionStatus;
+  readonly backups: readonly MonitoredJob[] | undefined;
   readonly echo: PeerEcho;
   readonly membership: Membership;
   readonly log: RaftLogStore;
@@ -73,6 +76,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     disk: usage.disk,
     memory: memoryStatus(config.settings, usage),
     ranges: [...node.store.groups()].map((group, i) => rangeStatus(group, node.explained[i]?.why)),
+    backups: node.backups?.filter(({ kind }) => kind !== 'restore').map(backupStatus),
     counters: countersOf(node),
   };
 }
@@ -101,6 +105,11 @@ function rangeStatus({ state, raft }: RaftGroup, why: string | undefined): Range
     lastIndex: raft.lastIndex,
     why,
   };
+}
+
+function backupStatus(job: MonitoredJob): BackupStatus {
+  const { location, kind, state, restorableAgeMs, feedLagMs } = job;
+  return { location, kind, state, restorableAgeMs, feedLagMs };
 }
 
 function countersOf(node: NodeParts): Readonly<Record<string, number>> {

@@ -715,6 +715,7 @@ export class QuorateNode {
       store: this.store,
       transport: this.transport,
       explained: this.placement.explain(),
+      backups: this.backups?.monitor.jobs(),
       protections: this.space.monitor.status(),
       echo: this.#echo,
       membership: this.#membership,

@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CatalogProblem } from '../../../sql/session/catalog-check.ts';
+import { backupNotes } from '../../app/admin/diagnose-backups.ts';
 import { diagnose } from '../../app/admin/diagnose.ts';
 import type { HttpAddress } from '../../app/admin/query-node.ts';
 import { queryNode, queryStatus } from '../../app/admin/query-node.ts';
@@ -32,6 +33,9 @@ export async function runDoctor(flags: HttpFlags): Promise<number> {
   ];
   for (const finding of findings) process.stdout.write(`- ${finding}\n`);
   if (findings.length === 0) process.stdout.write('no problems found\n');
+  for (const note of backupNotes(answers.flatMap(({ status }) => status ?? []))) {
+    process.stdout.write(`note: ${note}\n`);
+  }
   return findings.length === 0 ? 0 : 1;
 }
 

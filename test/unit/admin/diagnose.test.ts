@@ -1,7 +1,8 @@
 /** Tests the diagnoses that operators get from the nodes' status reports. */
 import { expect, it } from 'vitest';
+import { backupNotes } from '../../../src/app/admin/diagnose-backups.ts';
 import { diagnose } from '../../../src/app/admin/diagnose.ts';
-import type { NodeStatus, PeerStatus } from '../../../src/app/admin/status.ts';
+import type { BackupStatus, NodeStatus, PeerStatus } from '../../../src/app/admin/status.ts';
 
 const HOSTS = ['a', 'b', 'c'];
 
@@ -104,4 +105,28 @@ it('advises adding a node to a cluster of two in which both are ready', () => {
     return { address: '', status: { ...status, peers } };
   });
   expect(diagnose(answers)).toContainEqual(expect.stringMatching(/^2 of 2 nodes .*: add nodes/));
+});
+
+function backups(changes: Partial<BackupStatus>): Partial<NodeStatus> {
+  return { backups: [{ location: 'file:a', kind: 'continuous', state: 'running', ...changes }] };
+}
+
+it.each<[Partial<BackupStatus>, string | undefined]>([
+  [{}, undefined],
+  [{ restorableAgeMs: 12_000 }, undefined],
+  [{ restorableAgeMs: 86_400_000, kind: 'incremental', state: 'done' }, undefined],
+  [{ restorableAgeMs: 300_000 }, 'the backup to file:a is 5 min behind'],
+  [{ state: 'retrying' }, 'the backup to file:a is retrying after an error'],
+  [{ state: 'failed', kind: 'full' }, 'the backup to file:a has failed'],
+])('diagnoses the backup job %j', (job, finding) => {
+  const expected: unknown[] = finding === undefined ? [] : [expect.stringContaining(finding)];
+  expect(findings(backups(job))).toEqual(expected);
+});
+
+it('notes the newest restorable point that any node knows, or that there is no backup', () => {
+  const ages = [300_000, 4000].map((ms, i) => node(i + 1, backups({ restorableAgeMs: ms })));
+  expect(backupNotes(ages)).toEqual(['the newest restorable point in file:a is 4 s old']);
+  expect(backupNotes([node(1, { backups: [] })])).toEqual([expect.stringContaining('no backup')]);
+  expect(findings({ backups: [] })).toEqual([]);
+  expect(backupNotes([node(1)])).toEqual([]);
 });

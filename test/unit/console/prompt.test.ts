@@ -9,7 +9,7 @@ import {
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
-import type { Activity, QueryDone } from '../../../src/app/console/api.ts';
+import type { Activity, BackupJob, QueryDone } from '../../../src/app/console/api.ts';
 import type { Caller } from '../../../src/app/console/calls.ts';
 import { json } from '../../../src/app/console/calls.ts';
 import { PromptSessions } from '../../../src/app/console/prompt/prompt-sessions.ts';
@@ -34,6 +34,14 @@ import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 import { until } from '../../support/process-cluster.ts';
 
+const BACKUP_JOB: BackupJob = {
+  location: 'file:a',
+  kind: 'full',
+  state: 'failed',
+  doneBytes: 0,
+  totalBytes: 0,
+  error: 'the disk is full',
+};
 const RULES = `
 host    all      postgres 127.0.0.1/32 trust
 host    all      all      127.0.0.1/32 scram-sha-256
@@ -93,6 +101,7 @@ beforeAll(async () => {
     cancel: (id, secret) => sql.login.onCancelRequest(id, secret),
     notableRanges: () =>
       Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
+    backupJobs: () => [BACKUP_JOB],
   });
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
@@ -371,6 +380,8 @@ describe('a session', () => {
     expect(await seenBy(ann)).toEqual([[], 'secret', '']);
     expect(await seenBy(watcher)).toEqual([[long], 'secret', '']);
     expect(await seenBy(root)).toEqual([[long], 'secret', '(bob)']);
+    expect(await watcher!.ask('activity')).not.toHaveProperty('backups');
+    expect(await root!.ask('activity')).toHaveProperty('backups', [BACKUP_JOB]);
     expect(await watcher!.ask('cancel-other', { pid })).toBe(403);
     await root!.ask('cancel-other', { pid });
     expect((await running).error?.code).toBe('57014');

@@ -38,6 +38,16 @@ const status: NodeStatus = {
     { ...range, rangeId: 1, isLeader: true },
     { ...range, rangeId: 2, isLeader: false },
   ],
+  backups: [
+    {
+      location: 'file:a',
+      kind: 'continuous',
+      state: 'running',
+      restorableAgeMs: 4500,
+      feedLagMs: 500,
+    },
+    { location: 's3://b/c', kind: 'full', state: 'retrying' },
+  ],
   counters: {
     ...Object.fromEntries(Object.entries(new Counters())),
     logSyncs: 3,
@@ -65,6 +75,10 @@ it.each([
   'quorate_peer_round_trip_seconds{node="2"} 0.0005',
   'quorate_peer_clock_ahead_seconds{node="2"} -0.002',
   'quorate_disk_free_bytes 10',
+  'quorate_backup_restorable_age_seconds{location="file:a"} 4.5',
+  'quorate_backup_feed_lag_seconds{location="file:a"} 0.5',
+  'quorate_backup_job_info{location="s3://b/c",kind="full",state="retrying"} 1',
+  'quorate_backup_jobs_failing 1',
   'quorate_log_syncs_total 3',
   'quorate_log_sync_seconds_total 1.5',
   'quorate_net_sent_bytes_total 12',

@@ -1,13 +1,13 @@
 /**
  * Collects the cluster activity that a session is allowed to see. Statements are read through SQL in that session, so
  * its privileges apply. Every user may see lock waits, as in `pg_locks`. Only superusers may see the keys of rows and
- * ranges, as in `SHOW RANGES`.
+ * ranges, as in `SHOW RANGES`, and the backup jobs, as in `SHOW BACKUP JOBS`.
  */
 import type { Key } from '../../../base/span.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { nodeOfProcess } from '../../pgwire/process-ids.ts';
 import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
-import type { Activity, RangeLoad, RunningStatement, SlowStatement } from '../api.ts';
+import type { Activity, BackupJob, RangeLoad, RunningStatement, SlowStatement } from '../api.ts';
 import { LISTED_MAX } from '../bounds.ts';
 import type { PromptClient } from './prompt-client.ts';
 
@@ -20,6 +20,7 @@ export interface ActivityPorts {
   readonly onlooker: SqlInspector;
   /** Returns the busiest and largest ranges of all nodes that respond. */
   readonly notableRanges: () => Promise<readonly LedRange[]>;
+  readonly backupJobs: () => readonly BackupJob[] | undefined;
 }
 
 type Row = readonly (string | null)[];
@@ -94,6 +95,7 @@ export async function activityOf(ports: ActivityPorts, client: PromptClient): Pr
         table: tableOf(start),
         from: rowOf(start),
       })),
+      backups: client.isSuperuser ? ports.backupJobs()?.slice(0, LISTED_MAX) : undefined,
       problems,
     };
   } finally {

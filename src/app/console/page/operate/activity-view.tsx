@@ -1,4 +1,4 @@
-/** Shows the cluster's statements, locks and ranges, as far as the page's SQL user is allowed to see them. */
+/** Shows the cluster's backups, statements, locks and ranges, as far as the page's SQL user may see them. */
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Activity, RunningStatement } from '../../api.ts';
 import { messageOf, post } from '../net/requests.ts';
@@ -7,6 +7,7 @@ import { usePoll } from '../net/use-poll.ts';
 import { Alarm } from '../parts/alarm.tsx';
 import { formatBytes, formatMs, formatNumber } from '../parts/format.ts';
 import { ActivitySession } from './activity-session.ts';
+import { BackupList } from './backup-list.tsx';
 import type { Contended } from './contention.ts';
 import { withSample } from './contention.ts';
 import { List } from './list-view.tsx';
@@ -48,6 +49,7 @@ export function ActivityView({ login, isShown }: { login: Login; isShown: boolea
       ))}
       {activity && (
         <div class="lists">
+          {activity.backups && <BackupList jobs={activity.backups} />}
           <Running running={activity.running} outcome={outcome} onCancel={cancel} />
           <Others activity={activity} contended={contended} />
         </div>

@@ -1,0 +1,90 @@
+/**
+ * Keeps the state of the cluster's backup jobs in memory, so that a status request never waits for a range, a node or
+ * a store. The rows are those that the scheduler has read last. The monitor asks the nodes for their progress only while
+ * a job or a restore is active.
+ */
+import type { BackupJobStatus } from '../../base/kv/backups.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
+import type { BackupHost } from './backup-host.ts';
+import { sleep } from './backup-host.ts';
+import type { Job } from './job-rows.ts';
+import type { JobScheduler } from './job-scheduler.ts';
+import { jobStatuses } from './job-status.ts';
+import type { Activity } from './questions.ts';
+import { BACKUP_QUESTIONS } from './questions.ts';
+
+const POLL_MS = 1000;
+/** A request rereads rows that are this old, in case the node has missed the announcement of a change. */
+const REREAD_MS = 60_000;
+
+export interface MonitoredJob extends Omit<BackupJobStatus, 'restorableTo' | 'resolved'> {
+  readonly restorableAgeMs: number | undefined;
+  readonly feedLagMs: number | undefined;
+}
+
+export class JobMonitor {
+  readonly #host: BackupHost;
+  readonly #scheduler: JobScheduler;
+  readonly #abort = new AbortController();
+  #rows: readonly Job[] | undefined;
+  #readAtMs = 0;
+  #activity: readonly Activity[] = [];
+  #activityTs = TS_ZERO;
+  #isPolling = false;
+
+  constructor(host: BackupHost, scheduler: JobScheduler) {
+    this.#host = host;
+    this.#scheduler = scheduler;
+    scheduler.onRead = (rows) => {
+      this.#rows = rows;
+      this.#readAtMs = host.env.clock.monotonicMs();
+      if (!this.#isPolling && (this.#hasActiveJob() || scheduler.busyUntil > host.kv.now())) {
+        this.#poll().catch(() => undefined);
+      }
+    };
+  }
+
+  /** Returns the jobs and the running restores, or undefined if the node has not read the rows yet. */
+  jobs(): readonly MonitoredJob[] | undefined {
+    const { kv, env } = this.#host;
+    const rows = this.#rows;
+    if (rows === undefined) return undefined;
+    if (rows.length > 0 && env.clock.monotonicMs() - this.#readAtMs > REREAD_MS) {
+      this.#scheduler.refresh();
+    }
+    return jobStatuses(rows, this.#activity).map(({ restorableTo, resolved, ...job }) => ({
+      ...job,
+      restorableAgeMs: ageMsOf(restorableTo, kv.now()),
+      feedLagMs: ageMsOf(resolved, this.#activityTs),
+    }));
+  }
+
+  stop(): void {
+    this.#abort.abort();
+  }
+
+  #hasActiveJob(): boolean {
+    return this.#rows?.some(({ state }) => state === 'active') === true;
+  }
+
+  async #poll(): Promise<void> {
+    const { kv, env } = this.#host;
+    this.#isPolling = true;
+    try {
+      do {
+        this.#abort.signal.throwIfAborted();
+        const ofPeers = await kv.peers.askPeers(BACKUP_QUESTIONS.activity, {});
+        this.#activity = [...this.#scheduler.activity(), ...ofPeers.flat()];
+        this.#activityTs = kv.now();
+        await sleep(env, POLL_MS, this.#abort.signal);
+      } while (this.#activity.length > 0 || this.#hasActiveJob());
+    } finally {
+      this.#isPolling = false;
+    }
+  }
+}
+
+function ageMsOf(ts: Timestamp | undefined, now: Timestamp): number | undefined {
+  return ts === undefined ? undefined : Math.max(0, Math.round((now - ts) / TICKS_PER_MS));
+}
