@@ -67,10 +67,14 @@ export class WireClient {
   #copyInput = '';
   processId = 0;
   secretKey = 0;
+  /** Receives notices and warnings, which have the fields of an error. */
+  onNotice: ((notice: DatabaseError) => void) | undefined;
+  readonly #options: ConnectOptions;
   readonly #scram: ScramClient;
 
-  private constructor(socket: net.Socket, password: string) {
+  private constructor(socket: net.Socket, options: ConnectOptions, password: string) {
     this.#socket = socket;
+    this.#options = options;
     this.#scram = new ScramClient(password);
   }
 
@@ -90,7 +94,7 @@ export class WireClient {
 
   static async #logIn(options: ConnectOptions, password: string): Promise<WireClient> {
     const socket = await connected(options);
-    const client = new WireClient(socket, password);
+    const client = new WireClient(socket, options, password);
     socket.on('error', (error) => client.#onClose(error));
     socket.on('close', () => client.#onClose(new Error('the connection was closed')));
     if (options.timeoutMs !== undefined) {
@@ -134,6 +138,13 @@ export class WireClient {
   copyIn(text: string, data: string): Promise<QueryResult[]> {
     this.#copyInput = data;
     return this.query(text);
+  }
+
+  /** Asks the server, on a new connection, to cancel the running query. The query then fails with 57014. */
+  async cancel(): Promise<void> {
+    const socket = await connected(this.#options);
+    socket.on('error', () => socket.destroy());
+    socket.resume().end(serialize.cancel(this.processId, this.secretKey));
   }
 
   get isOpen(): boolean {
@@ -233,6 +244,9 @@ export class WireClient {
         return;
       case 'error':
         if (pending !== undefined) pending.error ??= message as unknown as DatabaseError;
+        return;
+      case 'notice':
+        this.onNotice?.(message as unknown as DatabaseError);
         return;
       case 'readyForQuery':
         this.#requireServerProof();

@@ -3,7 +3,7 @@ import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
 import { DEFAULT_URL, DEMO_DIR } from './defaults.ts';
 
-const URL_FLAG = {
+export const URL_FLAG = {
   value: 'url',
   description:
     'Connection URL. For TLS, append `?sslmode=verify-full&sslrootcert=FILE`. The password comes from the URL or ' +
@@ -128,7 +128,8 @@ export const STATUS: CommandDefinition = command({
 export const DOCTOR: CommandDefinition = command({
   name: 'doctor',
   summary: 'Check a running cluster for problems',
-  details: 'The exit code is 1 if there are any.',
+  details:
+    'The exit code is 1 if there are any. It also shows the age of the newest restorable point of each backup.',
   examples: ['doctor', 'doctor --http db1:7480,db2:7480 --user alice --ca ca.crt'],
   flags: HTTP_FLAGS,
   run: async ({ flags }) => (await import('../commands/doctor.ts')).runDoctor(flags),

@@ -1,4 +1,5 @@
 /** The `quorate` program: its commands in the order of the help, with the common ones first. */
+import { BACKUP, RESTORE } from './backup-commands.ts';
 import { BENCH } from './bench-commands.ts';
 import { DOCTOR, IMPORT, SQL, STATUS } from './client-commands.ts';
 import { ACCEPT_LOSS, CERT, DRAIN, INIT, NODE, REBUILD, RECOVER } from './cluster-commands.ts';
@@ -24,6 +25,8 @@ export const QUORATE: CommandDefinition = {
     START,
     SQL,
     IMPORT,
+    BACKUP,
+    RESTORE,
     STATUS,
     DOCTOR,
     INIT,

@@ -41,7 +41,7 @@ async function shell(client: WireClient): Promise<number> {
 
 async function runText(client: WireClient, text: string): Promise<boolean> {
   try {
-    for (const result of await client.query(text)) print(result);
+    for (const result of await client.query(text)) printResult(result);
     return true;
   } catch (error) {
     process.stderr.write(`${describeError(error)}\n`);
@@ -49,7 +49,7 @@ async function runText(client: WireClient, text: string): Promise<boolean> {
   }
 }
 
-function print(result: QueryResult): void {
+export function printResult(result: QueryResult): void {
   for (const piece of result.copied) process.stdout.write(piece);
   if (result.columns.length === 0) {
     process.stdout.write(`${result.tag}\n`);
