@@ -29,6 +29,9 @@ import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
 
+/** Groups that do not use etcd need no port for it. */
+type GroupFlags = Omit<PeersFlags, 'etcd-port'> & Partial<Pick<PeersFlags, 'etcd-port'>>;
+
 const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
   TPCC_GROUP,
@@ -52,11 +55,21 @@ export async function runComparePeersCommand(
   args: readonly string[],
 ): Promise<number> {
   // `compare-peers` is the default subcommand, so a mistyped subcommand arrives here.
-  if (selection !== undefined && !selection.split(',').every(isBenchmarkTargetName)) {
+  if (selection !== undefined && !selection.split(',').every((name) => selects(GROUPS, name))) {
     throw new UsageError(`unknown command or benchmark target '${selection}'`, 'quorate bench');
   }
-  const { only = selection, out } = chosen;
-  const names = only === undefined ? undefined : namesOf(only);
+  const only = chosen.only ?? selection;
+  return runAndReport(GROUPS, { ...chosen, only }, ['bench', 'bars', ...args]);
+}
+
+/** Runs the selected targets of the groups and prints their table. Returns the exit code. */
+export async function runAndReport(
+  groups: readonly Group[],
+  chosen: GroupFlags,
+  command: readonly string[],
+): Promise<number> {
+  const { only, out } = chosen;
+  const names = only === undefined ? undefined : namesOf(groups, only);
   if (out !== undefined) checkWritable(out);
   const date = new Date().toISOString();
   const { repeat, seconds, warmup } = chosen;
@@ -66,7 +79,7 @@ export async function runComparePeersCommand(
   for (const [signal, code] of [['SIGINT', 130] as const, ['SIGTERM', 143] as const]) {
     process.once(signal, () => void stopAndExit(code, resources));
   }
-  const { targets, violations } = await runGroups(GROUPS, makeResources, {
+  const { targets, violations } = await runGroups(groups, makeResources, {
     repeat,
     seconds,
     warmUpSeconds: warmup,
@@ -75,7 +88,7 @@ export async function runComparePeersCommand(
   });
   process.stdout.write(`\n${formatBenchmarkTargets(targets)}`);
   for (const violation of violations) print(`VIOLATED: ${violation}`);
-  if (out !== undefined) writeResult(out, { date, args, chosen, targets, violations });
+  if (out !== undefined) writeResult(out, { date, command, chosen, targets, violations });
   return violations.length === 0 ? 0 : 1;
 }
 
@@ -90,28 +103,28 @@ function print(line: string): void {
 }
 
 /** Returns whether `name` selects a benchmark target, either by its full name or as a prefix. */
-function isBenchmarkTargetName(name: string): boolean {
-  return GROUPS.some(({ targets }) => targets.some((target) => isNamed(target, name)));
+function selects(groups: readonly Group[], name: string): boolean {
+  return groups.some(({ targets }) => targets.some((target) => isNamed(target, name)));
 }
 
-function namesOf(only: string): ReadonlySet<string> {
-  const known = GROUPS.flatMap(({ targets }) => targets);
+function namesOf(groups: readonly Group[], only: string): ReadonlySet<string> {
+  const known = groups.flatMap(({ targets }) => targets);
   const names = only.split(',').map((name) => name.trim());
   for (const name of names) {
-    if (isBenchmarkTargetName(name)) continue;
+    if (selects(groups, name)) continue;
     const message = `unknown benchmark "${name}"; use one of: ${known.map((target) => target.name).join(', ')}`;
     throw new QuorateError('config', message);
   }
   return new Set(names);
 }
 
-function portsOf(chosen: PeersFlags): ConstructorParameters<typeof Resources>[0] {
+function portsOf(chosen: GroupFlags): ConstructorParameters<typeof Resources>[0] {
   return {
     sql: chosen['sql-port'],
     http: chosen['http-port'],
     peer: chosen['peer-port'],
     postgres: chosen['postgres-port'],
-    etcd: chosen['etcd-port'],
+    etcd: chosen['etcd-port'] ?? 0,
   };
 }
 
@@ -127,15 +140,15 @@ function checkWritable(file: string): void {
 
 interface ResultFileContent {
   readonly date: string;
-  readonly args: readonly string[];
-  readonly chosen: PeersFlags;
+  readonly command: readonly string[];
+  readonly chosen: GroupFlags;
   readonly targets: readonly BenchmarkTargetResult[];
   readonly violations: readonly string[];
 }
 
 function writeResult(
   file: string,
-  { date, args, chosen, targets, violations }: ResultFileContent,
+  { date, command, chosen, targets, violations }: ResultFileContent,
 ): void {
   const { repeat, seconds, warmup } = chosen;
   const result = {
@@ -143,7 +156,7 @@ function writeResult(
     date,
     machine: describeMachine(),
     build: describeBuild(),
-    command: ['bench', 'bars', ...args],
+    command,
     repeat,
     seconds,
     warmUpSeconds: warmup,

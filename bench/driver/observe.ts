@@ -27,7 +27,16 @@ export function cpuSecondsIn(stat: string): number | undefined {
 }
 
 export function rssBytesOf(pid: number): number | undefined {
-  const kib = /^VmRSS:\s+(\d+) kB/m.exec(readText(`/proc/${pid}/status`) ?? '')?.[1];
+  return statusBytes(pid, /^VmRSS:\s+(\d+) kB/m);
+}
+
+/** Returns the highest resident size since the process started. */
+export function peakRssBytesOf(pid: number): number | undefined {
+  return statusBytes(pid, /^VmHWM:\s+(\d+) kB/m);
+}
+
+function statusBytes(pid: number, line: RegExp): number | undefined {
+  const kib = line.exec(readText(`/proc/${pid}/status`) ?? '')?.[1];
   return kib === undefined ? undefined : Number(kib) * 1024;
 }
 

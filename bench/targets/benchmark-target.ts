@@ -8,7 +8,7 @@
 import type { Resources } from './resources.ts';
 
 export interface Sample {
-  /** Operations per second, or microseconds if the target is a latency. */
+  /** The measured value, in the unit of the target. */
   readonly value: number;
   /** Number of operations that failed in the measurement window. */
   readonly failed: number;
@@ -50,7 +50,7 @@ export interface BenchmarkTarget {
   readonly theirs: string;
   /** Limits for the ratio of the medians. Undefined if the ratio is only reported. */
   readonly limits: Limits | undefined;
-  readonly unit: 'per second' | 'microseconds';
+  readonly unit: 'per second' | 'microseconds' | 'milliseconds' | 'MiB';
   /** Returns the reason why the target cannot be measured on this machine, or undefined if it can. */
   readonly missing: () => string | undefined;
 }
@@ -93,14 +93,14 @@ export interface CellResult {
 
 export type Verdict = 'aim' | 'bar' | 'missed' | 'compared' | 'not measured';
 
-/** Judges a ratio against a target's limits. For latencies, the limits are upper bounds. */
+/** Judges a ratio against a target's limits. Except for rates, the limits are upper bounds. */
 export function verdictOf(
   { limits, unit }: Pick<BenchmarkTarget, 'limits' | 'unit'>,
   ratio: number,
 ): Verdict {
   if (limits === undefined) return 'compared';
   const reaches = (limit: number): boolean =>
-    unit === 'microseconds' ? ratio <= limit : ratio >= limit;
+    unit === 'per second' ? ratio >= limit : ratio <= limit;
   if (reaches(limits.aim)) return 'aim';
   return reaches(limits.bar) ? 'bar' : 'missed';
 }

@@ -9,6 +9,13 @@ const VERDICT_LABELS: Readonly<Record<Verdict, string>> = {
   'not measured': 'not measured',
 };
 
+const UNIT_SUFFIXES: Readonly<Record<BenchmarkTargetResult['unit'], string>> = {
+  'per second': '',
+  microseconds: ' µs',
+  milliseconds: ' ms',
+  MiB: ' MiB',
+};
+
 /** Returns the table, ending with a newline. Each side shows its median, its spread and any failed operations. */
 export function formatBenchmarkTargets(targets: readonly BenchmarkTargetResult[]): string {
   const header = [
@@ -38,14 +45,14 @@ export function formatBenchmarkTargets(targets: readonly BenchmarkTargetResult[]
 function limitsOf({ limits, unit }: BenchmarkTargetResult): [string, string] {
   if (limits === undefined) return ['-', '-'];
   const { bar, aim } = limits;
-  return [unit === 'microseconds' ? `at most ${bar}` : String(bar), String(aim)];
+  return [unit === 'per second' ? String(bar) : `at most ${bar}`, String(aim)];
 }
 
 function sideOf(side: CellResult | undefined, unit: BenchmarkTargetResult['unit']): string {
   if (side === undefined) return '-';
   const { median, samples, failed } = side;
   const spread = ((Math.max(...samples) - Math.min(...samples)) / median) * 50;
-  const figure = unit === 'microseconds' ? `${median.toFixed(0)} µs` : median.toFixed(0);
+  const figure = median.toFixed(0) + UNIT_SUFFIXES[unit];
   const measured = samples.length === 1 ? figure : `${figure} ± ${spread.toFixed(0)} %`;
   return failed === 0 ? measured : `${measured}, ${failed} failed`;
 }

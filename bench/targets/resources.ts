@@ -22,6 +22,10 @@ export interface Ports {
 /** Selects a Quorate cluster: the default configuration, or one with Raft batching and pipelining turned off. */
 export type Settings = 'default' | 'switched off';
 
+interface Stoppable {
+  stop(): Promise<void>;
+}
+
 export const NODES = 3;
 const SWITCHED_OFF = ['--raft-batch', 'off', '--raft-pipeline', 'off'];
 /** Offset between the ports of the first and second cluster or server of one kind. */
@@ -33,6 +37,7 @@ export class Resources {
   /** PostgreSQL servers, keyed by their number of standbys. */
   readonly #postgres = new Map<0 | 2, Promise<Postgres>>();
   #etcd: Promise<Etcd> | undefined;
+  readonly #owned = new Map<string, Stoppable>();
   readonly #done = new Set<string>();
 
   constructor(ports: Ports) {
@@ -44,6 +49,24 @@ export class Resources {
     if (this.#done.has(what)) return;
     await run();
     this.#done.add(what);
+  }
+
+  /** Returns the server named `what`, which `make` creates on first use. It is stopped with the others. */
+  own<T extends Stoppable>(what: string, make: () => T): T {
+    if (!this.#owned.has(what)) this.#owned.set(what, make());
+    return this.#owned.get(what) as T;
+  }
+
+  /** Starts a cluster that the caller must stop. With a `portStep` of 0, it has the ports of the default cluster. */
+  startQuorate(flags: readonly string[], portStep = 0): Promise<LocalCluster> {
+    const { sql, http, peer } = this.#ports;
+    return startCluster({
+      nodes: NODES,
+      sqlPort: sql + portStep,
+      httpPort: http + portStep,
+      peerPort: peer + portStep,
+      flags,
+    });
   }
 
   isDone(what: string): boolean {
@@ -77,6 +100,9 @@ export class Resources {
     this.#postgres.clear();
     this.#etcd = undefined;
     this.#done.clear();
+    const owned = [...this.#owned.values()];
+    this.#owned.clear();
+    for (const server of owned) await server.stop();
     for (const server of await Promise.allSettled(running)) {
       if (server.status === 'fulfilled') await server.value?.stop();
     }
@@ -85,15 +111,8 @@ export class Resources {
   #cluster(settings: Settings): Promise<LocalCluster> {
     const known = this.#clusters.get(settings);
     if (known !== undefined) return known;
-    const step = settings === 'default' ? 0 : PORT_STEP;
-    const { sql, http, peer } = this.#ports;
-    const started = startCluster({
-      nodes: NODES,
-      sqlPort: sql + step,
-      httpPort: http + step,
-      peerPort: peer + step,
-      flags: settings === 'default' ? [] : SWITCHED_OFF,
-    });
+    const started =
+      settings === 'default' ? this.startQuorate([]) : this.startQuorate(SWITCHED_OFF, PORT_STEP);
     this.#clusters.set(settings, started);
     return started;
   }

@@ -49,6 +49,27 @@ const PEERS_FLAGS = {
 
 export type PeersFlags = FlagValues<typeof PEERS_FLAGS>;
 
+const BACKUP_FLAGS = {
+  only: {
+    ...PEERS_FLAGS.only,
+    description:
+      'Parts to measure: `full`, `restore`, `throughput`, `resume`, `loss` or `memory`, or a single target.',
+  },
+  scale: integer("Scale of pgbench's tables.", 20, 1, 10_000),
+  clients: integer("Number of pgbench's clients.", 16, 1, 256),
+  repeat: PEERS_FLAGS.repeat,
+  seconds: integer('Length of each throughput measurement, and of a stall.', 30, 1, 3600),
+  warmup: integer('Seconds of warm-up before the first throughput measurements.', 20, 0, 3600),
+  memory: integer('Memory budget of each node in MiB, for the part `memory`.', 512, 512),
+  write: integer('MiB that the part `memory` writes.', 1024),
+  out: RESULT_FILE,
+  ...portFlags(65_000),
+  'postgres-port': PEERS_FLAGS['postgres-port'],
+  's3-port': port('Port for MinIO.', 17_570, 65_000),
+} as const satisfies Flags;
+
+export type BackupBenchFlags = FlagValues<typeof BACKUP_FLAGS>;
+
 const RUN_FLAGS = {
   clients: integer('Number of sessions, spread over the nodes.', 16, 1, 10_000),
   connections: integer(
@@ -284,6 +305,15 @@ export const BENCH: CommandDefinition = {
       flags: NO_RETRY_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/no-retry/no-retry-command.ts')).runNoRetryCommand(flags),
+    }),
+    command({
+      name: 'backup',
+      summary: 'Measure backups and restores beside PostgreSQL',
+      details: 'The exit code is 1 if a data check fails. A missed target is not an error.',
+      examples: ['bench backup --only full,restore --scale 200 --repeat 1'],
+      flags: BACKUP_FLAGS,
+      run: async ({ flags, args }) =>
+        (await import('../../../bench/backup/backup-command.ts')).runBackupCommand(flags, args),
     }),
     command({
       name: 'console',

@@ -1,0 +1,21 @@
+/**
+ * `quorate bench backup` measures backups and restores, and checks them against their benchmark targets. It is separate
+ * from `compare-peers` because it has options for the size of the data.
+ */
+import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import { runAndReport } from '../compare-peers-command.ts';
+import { joined } from './backup-jobs.ts';
+import { failureTargets } from './failure-targets.ts';
+import { memoryTargets } from './memory-targets.ts';
+import { speedTargets } from './speed-targets.ts';
+
+export function runBackupCommand(
+  flags: BackupBenchFlags,
+  args: readonly string[],
+): Promise<number> {
+  // These parts form one group, so that pgbench's tables are loaded only once.
+  const parts = [joined(speedTargets(flags), failureTargets(flags)), memoryTargets(flags)];
+  // Each cell checks its own data.
+  const groups = parts.map((part) => ({ ...part, check: () => Promise.resolve([]) }));
+  return runAndReport(groups, flags, ['bench', 'backup', ...args]);
+}

@@ -1,0 +1,107 @@
+/** Helpers for starting and observing backup jobs, and for targets that are absolute limits. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { QuorateError } from '../../src/base/errors.ts';
+import { withSession } from '../driver/measure.ts';
+import type { Target } from '../driver/target.ts';
+import { PGBENCH_INVARIANTS } from '../peers/pgbench.ts';
+import type { BenchmarkTarget, Cell, Group } from '../targets/benchmark-target.ts';
+import type { Field, Session } from '../workload.ts';
+
+export const TPCB = ['-M', 'prepared'];
+export const POLL_MS = 25;
+const WAIT_MAX_MS = 1_800_000;
+
+/** Cells and targets that become part of a group. */
+export type Part = Pick<Group, 'cells' | 'targets'>;
+
+/** Times are in Unix milliseconds, and 0 if the job has none yet. */
+export interface Job {
+  readonly nodeId: number;
+  readonly restorableToMs: number;
+  readonly resolvedMs: number;
+}
+
+/** Runs one statement on a new session, and returns its rows. */
+export function run(target: Target, sql: string): Promise<readonly (readonly Field[])[]> {
+  return withSession(target, async (session) => (await session.query(sql))[0]?.rows ?? []);
+}
+
+export async function jobOf(session: Session, location: string): Promise<Job> {
+  const [jobs] = await session.query('SHOW BACKUP JOBS');
+  const row = jobs?.rows.find(([first]) => first === location) ?? [];
+  const [, , state, nodeId, restorableTo, resolved, , , error] = row;
+  if (state === undefined || state === 'failed') {
+    throw new QuorateError(
+      'bench',
+      `the backup to ${location} failed: ${error ?? 'it has no job'}`,
+    );
+  }
+  const msOf = (time: Field | undefined): number =>
+    typeof time === 'string' ? Date.parse(time) : 0;
+  return { nodeId: Number(nodeId), restorableToMs: msOf(restorableTo), resolvedMs: msOf(resolved) };
+}
+
+export async function waitFor(what: string, isDone: () => Promise<boolean>): Promise<void> {
+  const deadlineMs = performance.now() + WAIT_MAX_MS;
+  while (!(await isDone())) {
+    if (performance.now() > deadlineMs) {
+      throw new QuorateError('bench', `timed out waiting for ${what}`);
+    }
+    await sleep(POLL_MS);
+  }
+}
+
+/** Waits until the location can be restored to the current time, which takes at least one more segment. */
+export function catchUp(target: Target, location: string): Promise<void> {
+  const nowMs = Date.now();
+  return withSession(target, (session) =>
+    waitFor(
+      `a segment in ${location}`,
+      async () => (await jobOf(session, location)).restorableToMs > nowMs,
+    ),
+  );
+}
+
+/** Starts a continuous backup, and waits until it has written its full backup and a segment. */
+export async function startContinuous(target: Target, location: string): Promise<void> {
+  await run(target, `BACKUP TO '${location}' WITH (continuous)`);
+  await catchUp(target, location);
+}
+
+/** Checks pgbench's restored tables, and returns the violations. */
+export async function checkPgbench(session: Session, scale: number): Promise<string[]> {
+  const isComplete = `select count(*) = ${scale * 100_000} from pgbench_accounts`;
+  const violations: string[] = [];
+  for (const [says, sql] of [...PGBENCH_INVARIANTS, ['all accounts exist', isComplete]]) {
+    const [result] = await session.query(sql);
+    if (result?.rows[0]?.[0] !== 't')
+      violations.push(`after a restore, the check "${says}" failed`);
+  }
+  return violations;
+}
+
+/** Returns a target whose cell must stay at or below `limit`. The limit is a second cell with a constant value. */
+export function limitedTo(
+  limit: number,
+  target: Pick<BenchmarkTarget, 'name' | 'title' | 'unit' | 'missing'>,
+  cell: Omit<Cell, 'name'>,
+): Part {
+  const { name } = target;
+  const theirs = `${name}, limit`;
+  const measure: Cell['measure'] = () =>
+    Promise.resolve({ value: limit, failed: 0, violations: [] });
+  return {
+    cells: [
+      { ...cell, name },
+      { ...cell, name: theirs, measure },
+    ],
+    targets: [{ ...target, peer: 'the limit', ours: name, theirs, limits: { bar: 1, aim: 0.5 } }],
+  };
+}
+
+export function joined(...parts: readonly Part[]): Part {
+  return {
+    cells: parts.flatMap(({ cells }) => cells),
+    targets: parts.flatMap(({ targets }) => targets),
+  };
+}

@@ -1,0 +1,170 @@
+/**
+ * Measures a continuous backup under pgbench's load and `kill -9`: how soon its feed resumes after the loss of a range
+ * leader, and how much committed work is lost with the whole cluster.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { QuorateError } from '../../src/base/errors.ts';
+import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import { withSession } from '../driver/measure.ts';
+import type { Target } from '../driver/target.ts';
+import { runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
+import type { Sample } from '../targets/benchmark-target.ts';
+import type { Resources } from '../targets/resources.ts';
+import type { Session } from '../workload.ts';
+import { SqlFailure } from '../workload.ts';
+import { BackupCluster } from './backup-cluster.ts';
+import type { Part } from './backup-jobs.ts';
+import {
+  POLL_MS,
+  TPCB,
+  catchUp,
+  checkPgbench,
+  jobOf,
+  joined,
+  limitedTo,
+  run,
+  startContinuous,
+  waitFor,
+} from './backup-jobs.ts';
+
+const NODE_IDS = [1, 2, 3];
+const RESUME_MAX_MS = 3000;
+const LOSS_MAX_MS = 15_000;
+const LOAD_BEFORE_KILL_MS = 3000;
+const LOAD_SECONDS = 10;
+/** How long before the next expected segment the cluster is killed. */
+const KILL_MARGIN_MS = 300;
+
+export function failureTargets(flags: BackupBenchFlags): Part {
+  const common = { unit: 'milliseconds', missing: whyNoPgbench } as const;
+  return joined(
+    limitedTo(
+      RESUME_MAX_MS,
+      { ...common, name: 'resume-leader', title: 'feed resumes after kill -9 of a leader' },
+      { phase: 3, measure: (resources) => resume(resources, flags, false) },
+    ),
+    limitedTo(
+      RESUME_MAX_MS,
+      { ...common, name: 'resume-job', title: 'the same, if that node also runs the job' },
+      { phase: 3, measure: (resources) => resume(resources, flags, true) },
+    ),
+    limitedTo(
+      LOSS_MAX_MS,
+      { ...common, name: 'loss', title: 'work lost with the whole cluster' },
+      { phase: 4, measure: (resources) => loss(resources, flags) },
+    ),
+  );
+}
+
+/** Measures the time from a leader's death until the job's resolved timestamp has passed that moment. */
+async function resume(
+  resources: Resources,
+  { scale, clients }: BackupBenchFlags,
+  killsJob: boolean,
+): Promise<Sample> {
+  const cluster = await BackupCluster.loaded(resources, scale);
+  const { target } = cluster;
+  return cluster.withLocation(async (location) => {
+    await startContinuous(target, location);
+    const { nodeId: runner } = await withSession(target, (session) => jobOf(session, location));
+    const victim = killsJob ? runner : (runner % NODE_IDS.length) + 1;
+    const survivors = target.endpoints.filter((_, i) => i !== victim - 1);
+    const session = await target.connect(victim % NODE_IDS.length);
+    // pgbench stops a client whose commit has an unknown outcome, and then reports a failure.
+    const load = { script: TPCB, scale, clients, seconds: LOAD_SECONDS };
+    const loading = runPgbench(survivors, load).catch(() => undefined);
+    try {
+      await sleep(LOAD_BEFORE_KILL_MS);
+      await waitFor('the leadership transfer', () => makeLeader(session, victim));
+      cluster.kill([victim]);
+      const killedMs = Date.now();
+      await waitFor('the feed', () =>
+        orFalse(async () => (await jobOf(session, location)).resolvedMs > killedMs),
+      );
+      return { value: Date.now() - killedMs, failed: 0, violations: [] };
+    } finally {
+      session.close();
+      await loading;
+      await waitFor(`node ${victim}`, () => serves(target, victim));
+    }
+  });
+}
+
+/** Returns whether the node leads a range of pgbench's accounts. If not, it starts a transfer. */
+async function makeLeader(session: Session, nodeId: number): Promise<boolean> {
+  const [{ rows } = { rows: [] }] = await session.query('SHOW RANGES FROM TABLE pgbench_accounts');
+  if (rows.some(([, , , leader]) => Number(leader) === nodeId)) return true;
+  await session.query(`ALTER RANGE ${rows[0]?.[0]} TRANSFER LEADER TO ${nodeId}`);
+  return false;
+}
+
+function serves(target: Target, nodeId: number): Promise<boolean> {
+  return orFalse(async () => {
+    (await target.connect(nodeId - 1, NODE_IDS.length)).close();
+    return true;
+  });
+}
+
+async function orFalse(ask: () => Promise<boolean>): Promise<boolean> {
+  try {
+    return await ask();
+  } catch (error) {
+    if (error instanceof SqlFailure) return false;
+    throw error;
+  }
+}
+
+/**
+ * Kills all nodes just before a segment, and restores the backup into a new cluster. A client inserts numbered marks
+ * meanwhile. The result is the time from the acknowledgment of the last restored mark to that of the last mark.
+ */
+async function loss(resources: Resources, { scale, clients }: BackupBenchFlags): Promise<Sample> {
+  const cluster = await BackupCluster.loaded(resources, scale);
+  const { target } = cluster;
+  await run(target, 'DROP TABLE IF EXISTS marks; CREATE TABLE marks (n int PRIMARY KEY)');
+  return cluster.withLocation(async (location) => {
+    await startContinuous(target, location);
+    const load = { script: TPCB, scale, clients, seconds: 3600 };
+    const loading = runPgbench(target.endpoints, load).catch(() => undefined);
+    const marking = withSession(target, markUntilFailure);
+    await catchUp(target, location);
+    await withSession(target, (session) => untilSegmentIsDue(session, location));
+    cluster.kill(NODE_IDS);
+    const [acknowledgedMs] = await Promise.all([marking, loading]);
+    await cluster.startEmpty();
+    await run(cluster.target, `RESTORE CLUSTER FROM '${location}'`);
+    const [[count, last] = []] = await run(cluster.target, 'SELECT count(*), max(n) FROM marks');
+    const violations = await withSession(cluster.target, (session) => checkPgbench(session, scale));
+    if (count !== last) violations.push(`${count} of the first ${last} marks were restored`);
+    const value = (acknowledgedMs.at(-1) ?? 0) - (acknowledgedMs[Number(last) - 1] ?? Infinity);
+    if (value > 1000) return { value, failed: 0, violations };
+    throw new QuorateError('bench', 'a segment was written just before the kill: run this again');
+  });
+}
+
+/** Returns the time at which each mark was acknowledged. Mark `n` is at index `n - 1`. */
+async function markUntilFailure(session: Session): Promise<readonly number[]> {
+  const acknowledgedMs: number[] = [];
+  const mark = async (): Promise<boolean> => {
+    await session.query(`INSERT INTO marks VALUES (${acknowledgedMs.length + 1})`);
+    acknowledgedMs.push(performance.now());
+    return true;
+  };
+  while (await orFalse(mark)) await sleep(POLL_MS);
+  return acknowledgedMs;
+}
+
+/** Must start just after a segment. Returns when the shortest interval between segments so far has nearly passed. */
+async function untilSegmentIsDue(session: Session, location: string): Promise<void> {
+  let { restorableToMs: known } = await jobOf(session, location);
+  let writtenMs = performance.now();
+  let intervalMs = Infinity;
+  await waitFor('two segments', async () => {
+    const { restorableToMs } = await jobOf(session, location);
+    const nowMs = performance.now();
+    if (restorableToMs === known) return nowMs >= writtenMs + intervalMs - KILL_MARGIN_MS;
+    intervalMs = Math.min(intervalMs, nowMs - writtenMs);
+    [known, writtenMs] = [restorableToMs, nowMs];
+    return false;
+  });
+}
