@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 import { expect, it } from 'vitest';
 import { createCluster } from '../../src/testing/index.ts';
+import { startLocalServer } from '../support/local-server.ts';
 import { ROOT } from '../support/project-root.ts';
 import type { Example } from './examples.ts';
 import { cellsOf, examplesOf, statementsOf } from './examples.ts';
@@ -47,6 +48,16 @@ async function runProgram(url: string, { code, output }: Example, place: string)
   if (output !== undefined) expect.soft(stdout, place).toBe(output);
 }
 
+function usesBackups({ code }: Example): boolean {
+  return /^BACKUP /m.test(code);
+}
+
+/** The clusters of `quorate/testing` have no store for backups. */
+async function startWithBackups(): Promise<{ url: string; close(): Promise<void> }> {
+  const server = await startLocalServer();
+  return { url: DEMO_URL.replace('7432', String(server.port)), close: () => server.close() };
+}
+
 it('finds examples in the README and in every part of the manual', () => {
   const parts = new Set(pages.map(({ file }) => path.dirname(file)));
   expect([...parts]).toEqual([
@@ -59,7 +70,7 @@ it('finds examples in the README and in every part of the manual', () => {
 });
 
 it.each(pages)('runs the examples of $file', async ({ file, examples }) => {
-  const cluster = await createCluster();
+  const cluster = await (examples.some(usesBackups) ? startWithBackups() : createCluster());
   const client = new pg.Client({ connectionString: cluster.url, types: AS_TEXT });
   try {
     await client.connect();
