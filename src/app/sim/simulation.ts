@@ -206,8 +206,8 @@ class Simulation {
     this.#bulk = this.#workloads.some(({ isBulk }) => isBulk)
       ? drawSmallBulk(random, options.seed)
       : undefined;
-    const feeds = drawFeeds(options);
-    this.#sizes = { ...feeds?.sizes, ...this.#bulk?.sizes, ...drawRowLocks(options) };
+    const feeds = drawFeeds(options, this.#bulk !== undefined);
+    this.#sizes = { ...this.#bulk?.sizes, ...feeds?.sizes, ...drawRowLocks(options) };
     this.#horizonMs = kinds.includes('short outcome horizon')
       ? pick(ownRandom, SHORT_HORIZONS_MS)
       : undefined;

@@ -32,16 +32,24 @@ const FEEDS_SHARE = 0.4;
  * Decides whether a run has feeds, from a separate random stream. If so, returns sizes with which a few rows fill a
  * batch or spill, and in half of the runs a retention that only a protected consumer can outlast.
  */
-export function drawFeeds(run: {
-  readonly seed: number;
-  readonly workloads?: readonly Workload[] | undefined;
-  readonly hasFeeds?: boolean | undefined;
-}): { sizes: Partial<BulkSizes>; settings: Partial<NodeSettings> } | undefined {
+export function drawFeeds(
+  run: {
+    readonly seed: number;
+    readonly workloads?: readonly Workload[] | undefined;
+    readonly hasFeeds?: boolean | undefined;
+  },
+  isBulk: boolean,
+): { sizes: Partial<BulkSizes>; settings: Partial<NodeSettings> } | undefined {
   const random = seededRandom(run.seed + 4);
   const isDrawn = random.next() < FEEDS_SHARE && run.workloads === undefined;
   if (!(run.hasFeeds ?? isDrawn)) return undefined;
+  // A bulk workload writes thousands of keys, and a page costs a round trip.
+  const leastBytes = isBulk ? 4000 : 300;
   return {
-    sizes: { feedBatchBytes: 300 << random.int(0, 5), feedSpoolBytes: 1000 << random.int(0, 4) },
+    sizes: {
+      feedBatchBytes: leastBytes << random.int(0, 4),
+      feedSpoolBytes: leastBytes << random.int(2, 5),
+    },
     settings: random.next() < 0.5 ? { retentionMs: 5000 } : {},
   };
 }

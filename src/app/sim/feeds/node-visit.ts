@@ -10,6 +10,8 @@ const ANSWER_MAX_MS = 6000;
 
 export class NodeVisit {
   readonly kv: KvClient;
+  /** While this returns true, a call waits for as long as the node lives. */
+  keepsWaiting = (): boolean => false;
   readonly #world: SimWorld;
   readonly #machine: Machine;
   readonly #process: SimProcess;
@@ -56,7 +58,11 @@ export class NodeVisit {
     if (this.#hasEnded()) throw lost();
     try {
       return await new Promise<T>((resolve, reject) => {
-        const timeout = this.#world.after(ANSWER_MAX_MS, () => reject(lost()));
+        const giveUp = (): void => {
+          if (this.#hasEnded() || !this.keepsWaiting()) reject(lost());
+          else timeout = this.#world.after(ANSWER_MAX_MS, giveUp);
+        };
+        let timeout = this.#world.after(ANSWER_MAX_MS, giveUp);
         this.#process.run(() => {
           action()
             .then(resolve, reject)

@@ -88,6 +88,8 @@ export class Subscription {
   async #follow(visit: NodeVisit): Promise<void> {
     const { cluster, phase } = this.#context;
     const { world } = cluster;
+    // A feed that is far behind reads many tiny pages before it delivers anything, and a new feed would start over.
+    visit.keepsWaiting = () => phase() === 'calm';
     if (this.resolved === TS_ZERO) await this.#begin(visit);
     const next = await this.#consumer.open(visit, this.resolved, world.random.next() < 0.7);
     const endMs = world.nowMs + world.random.int(1, VISIT_MAX_MS);
