@@ -188,7 +188,7 @@ module.exports = {
       from: { path: '^src/testing/' },
       to: {
         path: '^src/app/(sim|check)/',
-        pathNot: '^src/app/sim/(world|disk|memory-network|memory-scratch)\\.ts',
+        pathNot: '^src/app/sim/(world|disk|memory-network|memory-scratch|memory-stores)\\.ts',
       },
     },
     only(

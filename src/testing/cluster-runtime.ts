@@ -3,6 +3,7 @@
  * storage of all nodes at one instant, as a power failure would leave it. Images are copy-on-write, so taking one
  * copies no data. Faults take effect immediately, and `settle` waits until the nodes have reacted to them.
  */
+import { MemoryStores } from '../app/sim/memory-stores.ts';
 import { must } from '../base/assert.ts';
 import type { Random } from '../base/env/env.ts';
 import { nodeId } from '../base/ids.ts';
@@ -77,6 +78,7 @@ export class ClusterRuntime {
       timeline: this.timeline,
       network: this.network,
       random,
+      stores: new MemoryStores(),
       onAnswer: () => (this.#image = undefined),
       onFatal,
     };

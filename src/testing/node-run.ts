@@ -10,6 +10,7 @@ import type { NodeConfig, NodeSettings } from '../app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../app/node/config.ts';
 import { QuorateNode } from '../app/node/quorate-node.ts';
 import { SimDisk } from '../app/sim/disk.ts';
+import type { MemoryStores } from '../app/sim/memory-stores.ts';
 import { MemoryScratch } from '../app/sim/memory-scratch.ts';
 import { NO_USAGE, silentLogger, sleepWith } from '../app/sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
@@ -35,6 +36,7 @@ export interface NodeEnvironment {
   readonly timeline: Timeline;
   readonly network: ClusterNetwork;
   readonly random: Random;
+  readonly stores: MemoryStores;
   /** Called whenever the node writes to a client, which may acknowledge a commit. */
   readonly onAnswer: () => void;
   readonly onFatal: (error: unknown) => void;
@@ -150,11 +152,13 @@ export class NodeRun {
       engine: this.#engine,
       scratch,
       usage: () => NO_USAGE,
-      makeSessions: (kv, isReady) =>
+      backup: this.#environment.stores.ports(),
+      makeSessions: (kv, isReady, backups) =>
         (this.#sessions = new SqlSessionFactory(kv, env, {
           planner: new Planner(),
           databases: FIRST_DATABASE_NAMES,
           isReady,
+          backups,
           scratch,
         })),
       aloneSinceMs,

@@ -2,7 +2,7 @@
 import { assert, must } from '../../src/base/assert.ts';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { rowsOfPart, allOf, sizeOfPart } from '../../src/base/packed-rows.ts';
+import { allOf, packRows, sizeOfPart, unpacked } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
@@ -41,7 +41,7 @@ export async function writeFull(
         while (to < end && rows.sizeOf(from, to) < room) to++;
         const part = { rows, from, to };
         // Many small tables must not each keep a large page alive.
-        parts.push(to - from < rows.count / 8 ? allOf(rowsOfPart(part)) : part);
+        parts.push(to - from < rows.count / 8 ? allOf(packRows(unpacked(part))) : part);
         room -= sizeOfPart(part);
         from = to;
         if (room <= 0) await endBlock();

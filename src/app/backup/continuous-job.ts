@@ -11,12 +11,13 @@ import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { must } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
+import { sleep } from './backup-host.ts';
 import { FeedSegments } from './feed-segments.ts';
 import type { Job, JobChain, JobError, Written } from './job-rows.ts';
 import type { JobRun } from './job-run.ts';
 import { chainEndedBy, isCut, writtenOf } from './job-run.ts';
 
-export const SEGMENT_MS = 10_000;
+const SEGMENT_MS = 10_000;
 const RETRY_MS = 1000;
 /** After this many failed segments in a row, the node gives up its claim, in case another node can do better. */
 const SEGMENT_TRIES_MAX = 3;
@@ -25,8 +26,10 @@ const CLEAN_UP_MS = 3_600_000;
 
 /** Ends only by throwing: when the run is aborted, or when the job should move to another node. */
 export async function runContinuous(run: JobRun): Promise<never> {
+  const { env } = run.host;
   let reason: string | undefined;
-  for (;;) {
+  for (let pauseMs = 0; ;) {
+    const begunMs = env.clock.monotonicMs();
     try {
       const isNew = run.job.pending !== undefined;
       const chain = await (reason === undefined ? run.resumeChain(isNew) : restart(run, reason));
@@ -35,6 +38,13 @@ export async function runContinuous(run: JobRun): Promise<never> {
       run.signal.throwIfAborted();
       reason = chainEndedBy(error);
       if (reason === undefined) throw error;
+      // A disk that stays nearly full ends every chain at once. That must not fill the store with full backups.
+      if (env.clock.monotonicMs() - begunMs > 2 * FULL_RETRY_MAX_MS) pauseMs = 0;
+      if (pauseMs > 2 * RETRY_MS) {
+        await run.update((job) => ({ ...job, error: run.errorOf(error) }));
+        await sleep(env, pauseMs, run.signal);
+      }
+      pauseMs = Math.min(2 * pauseMs + RETRY_MS, FULL_RETRY_MAX_MS);
     }
   }
 }
@@ -157,6 +167,7 @@ class ChainWriter {
           this.#isCut = chains.some((chain) => chain.name === this.#chain.name && isCut(chain));
         }
         if (!this.#isFullDue()) {
+          this.#errors.full = undefined;
           await run.wakeup.wait(RETRY_MS, this.#archive.signal);
           continue;
         }

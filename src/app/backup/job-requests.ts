@@ -18,16 +18,16 @@ import type { Job, JobRows, Written } from './job-rows.ts';
 import { checkAccess, checkChainKey } from './job-run.ts';
 import type { JobScheduler } from './job-scheduler.ts';
 
-export const ACTIVE_JOBS_MAX = 8;
+const ACTIVE_JOBS_MAX = 8;
 /** Beyond this many rows, the oldest finished jobs are forgotten and their protections are released. */
-export const JOB_ROWS_MAX = 64;
+const JOB_ROWS_MAX = 64;
 const DAY_MS = 86_400_000;
 const CONTINUOUS_DEFAULTS = { fullEveryMs: DAY_MS, keepMs: 14 * DAY_MS };
 const POLL_MS = 200;
 /** A statement fails, and leaves its job running, if it cannot read the job's row for this long. */
 const UNAVAILABLE_MS = 30_000;
 /** How long a restore waits for a continuous job to write the requested time. */
-export const CATCH_UP_MS = 20_000;
+const CATCH_UP_MS = 20_000;
 
 export class JobRequests {
   /** Set when the node is shutting down. A statement that ends then leaves its job to the other nodes. */

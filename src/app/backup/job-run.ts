@@ -35,7 +35,7 @@ import type { Job, JobChain, JobError, JobRows, Written } from './job-rows.ts';
 const RENEW_MS = 5000;
 
 /** The job cannot add to its chain any more. The message says why. */
-export class ChainEnded extends Error {
+class ChainEnded extends Error {
   override readonly name = 'ChainEnded';
 }
 

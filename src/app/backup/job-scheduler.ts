@@ -22,7 +22,7 @@ const TICK_MS = 1000;
 /** A job is taken over when its heartbeat has stood still this long and its node is down. */
 const DOWN_MS = 1500;
 /** The same for a node that seems to be up. */
-export const SILENT_MS = 10_000;
+const SILENT_MS = 10_000;
 /** A node waits this long before it tries a job again that it could not run. */
 const BACKOFF_MS = 2500;
 /** A running job or restore is announced at this interval, in case a node has missed the first announcement. */

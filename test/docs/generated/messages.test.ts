@@ -3,9 +3,11 @@ import { expect, it } from 'vitest';
 import { expectPage, prose, table } from './page.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { QUESTIONS } from '../../../sql/session/questions.ts';
+import { BACKUP_QUESTIONS } from '../../../src/app/backup/questions.ts';
 import { CONSOLE_MESSAGES } from '../../../src/app/console/console-messages.ts';
 
 const CALLS_AND_CASTS = [...Object.values(MESSAGES), ...Object.values(CONSOLE_MESSAGES)];
+const ALL_QUESTIONS = [...Object.values(QUESTIONS), ...Object.values(BACKUP_QUESTIONS)];
 
 function duration(ms: number): string {
   if (ms < 1000) return `${ms} ms`;
@@ -13,7 +15,7 @@ function duration(ms: number): string {
 }
 
 it('no two messages have the same name', () => {
-  const kinds = Object.values(QUESTIONS).map(({ kind }) => kind);
+  const kinds = ALL_QUESTIONS.map(({ kind }) => kind);
   for (const names of [CALLS_AND_CASTS.map(({ name }) => name), kinds]) {
     expect([...new Set(names)]).toEqual(names);
   }
@@ -42,7 +44,7 @@ it('docs/reference/peer-messages.md is up to date', async () => {
       prose(`These calls travel inside \`${MESSAGES.sqlQuestion.name}\`.`),
       table(
         ['question', 'since', 'timeout', 'purpose'],
-        Object.values(QUESTIONS).map(({ kind, since, timeoutMs, purpose }) => [
+        ALL_QUESTIONS.map(({ kind, since, timeoutMs, purpose }) => [
           `\`${kind}\``,
           String(since),
           duration(timeoutMs ?? MESSAGES.sqlQuestion.timeoutMs),

@@ -1,0 +1,181 @@
+/** Runs backup jobs on a simulated cluster: takeovers, failures of the store, and lost protections. */
+import { expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import type { BackupJobStatus } from '../../src/base/kv/backups.ts';
+import { RECOVERY_KEY } from '../../src/base/kv/keyspace.ts';
+import type { Protection } from '../../src/base/kv/protections.ts';
+import { TICKS_PER_MS } from '../../src/base/timestamp.ts';
+import { Setting } from './setting.ts';
+
+const { signal } = new AbortController();
+const OWNER = 'backup file:b';
+
+/** Starts a cluster with a table of two ranges. Backups are requested at `gateway`, and observed at `other`. */
+async function start(seed: number) {
+  const at = await Setting.start(seed);
+  const { world, cluster } = at;
+  const [gateway, other] = at.others;
+  const client = await world.settle(at.connect(gateway));
+  const observer = await world.settle(at.connect(other));
+  const run = (text: string): Promise<string> => world.settle(observer.run(text));
+  await run('CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (9, 9)');
+  await run('ALTER TABLE t SPLIT AT VALUES (5)');
+  const kv = must(cluster.kv(other));
+  const jobs = (): Promise<readonly BackupJobStatus[]> =>
+    world.settle(must(cluster.at(other).node?.backups).jobs(signal));
+  let copies = 0;
+  return {
+    world,
+    cluster,
+    stores: cluster.stores,
+    gateway,
+    other,
+    client,
+    kv,
+    run,
+    jobs,
+    job: async () => must((await jobs())[0]),
+    protections: (): Promise<readonly Protection[]> => world.settle(kv.protections.list(signal)),
+    backUp: (options = ''): Promise<string> =>
+      world.settle(client.run(`BACKUP TO 'file:b' ${options}`)),
+    lagMs: ({ restorableTo }: BackupJobStatus): number =>
+      (kv.now() - must(restorableTo)) / TICKS_PER_MS,
+    restored: async (asOf = ''): Promise<string> => {
+      const copy = `copy${++copies}`;
+      const result = await run(`RESTORE TABLE t AS ${copy} FROM 'file:b' ${asOf}`);
+      return result.startsWith('RESTORE') ? run(`SELECT sum(n) FROM ${copy}`) : result;
+    },
+  };
+}
+
+it('a continuous job moves on when its node dies, and stays within 15 s', async () => {
+  const { world, cluster, gateway, run, job, backUp, lagMs, restored } = await start(1);
+  await backUp("WITH (continuous, key = 'k1', full_every = '20 s', keep = '15 s')");
+  expect(await job()).toMatchObject({ state: 'running', nodeId: gateway });
+  for (let second = 0; second < 55; second++) {
+    if (second === 19) cluster.crash(gateway);
+    await run('UPDATE t SET n = n + 1 WHERE id = 9');
+    await world.run(1000);
+    expect(lagMs(await job())).toBeLessThan(15_000);
+  }
+  expect((await job()).nodeId).not.toBe(gateway);
+  await run("BACKUP TO 'file:b' WITH (incremental)");
+  expect(await run("VERIFY BACKUP 'file:b' WITH (deep)")).toMatch(/^VERIFY BACKUP 2 .* 1$/);
+  await run('UPDATE t SET n = n + 100 WHERE id = 1');
+  const time = (await run('SELECT clock_timestamp()')).slice('SELECT 1 '.length);
+  await world.run(500);
+  await run('DROP TABLE t');
+  expect(await restored(`AS OF SYSTEM TIME '${time}'`)).toBe('SELECT 1 165');
+});
+
+it.each(['crash', 'stop'] as const)('a one-off job survives a %s of its node', async (how) => {
+  const { world, cluster, stores, gateway, client, job, restored } = await start(2);
+  const stalled = how === 'crash' ? '/manifests/' : '/data/';
+  stores.fault = ({ kind, path }) =>
+    kind === 'create' && path.includes(stalled) ? { stallMs: 60_000 } : undefined;
+  void client.run("BACKUP TO 'file:b'").catch(() => undefined);
+  await world.run(500);
+  stores.fault = () => undefined;
+  if (how === 'crash') cluster.crash(gateway);
+  else await cluster.stop(gateway);
+  await world.run(6000);
+  expect(await job()).toMatchObject({ state: 'done' });
+  expect(await restored()).toBe('SELECT 1 10');
+  expect([...stores.objects.keys()].filter((path) => /\/(data|jobs)\//.test(path))).toHaveLength(1);
+});
+
+it('a node that does not see the marker leaves the job alone', async () => {
+  const { world, cluster, stores, gateway, job, backUp } = await start(3);
+  await backUp('WITH (continuous)');
+  cluster.crash(gateway);
+  const files = new Map(stores.objects);
+  stores.objects.clear();
+  await world.run(6000);
+  expect(await job()).toMatchObject({ state: 'retrying', nodeId: undefined });
+  expect((await job()).error).toContain('marker');
+  expect(stores.objects.size).toBe(0);
+  for (const [path, bytes] of files) stores.objects.set(path, bytes);
+  await world.run(5000);
+  expect(await job()).toMatchObject({ state: 'running', error: undefined });
+});
+
+it('BACKUP-1: a failing store keeps the protection back, and the chain continues', async () => {
+  const { world, stores, run, job, backUp, protections, lagMs, restored } = await start(4);
+  await backUp('WITH (continuous)');
+  stores.fault = ({ kind }) => (kind === 'create' ? 'error' : undefined);
+  await run('UPDATE t SET n = n + 1');
+  await world.run(20_000);
+  const failing = await job();
+  expect(failing).toMatchObject({ state: 'retrying' });
+  expect(must((await protections())[0]).ts).toBeLessThanOrEqual(must(failing.restorableTo));
+  stores.fault = () => undefined;
+  await world.run(6000);
+  expect(await job()).toMatchObject({ state: 'running', error: undefined });
+  expect(lagMs(await job())).toBeLessThan(7000);
+  expect(await run("SHOW BACKUPS IN 'file:b'")).toMatch(/^SHOW( \S+){4} 1 \d+ +sim \S+$/);
+  expect(await restored()).toBe('SELECT 1 12');
+});
+
+it('segments continue during a slow full backup', async () => {
+  const { world, stores, run, job, backUp, lagMs } = await start(5);
+  await backUp("WITH (continuous, full_every = '5 s')");
+  stores.fault = ({ kind, path }) =>
+    kind === 'create' && /data.*full-/.test(path) ? { stallMs: 22_000 } : undefined;
+  await world.run(31_500);
+  expect(lagMs(await job())).toBeLessThan(4000);
+  await world.run(2000);
+  expect(await run("VERIFY BACKUP 'file:b' WITH (deep)")).toMatch(/^VERIFY BACKUP 2 3 .* 1$/);
+});
+
+it('a lost protection or a recovery starts a new chain', async () => {
+  const { world, kv, run, job, backUp, restored } = await start(6);
+  await backUp();
+  expect(await backUp('WITH (incremental)')).toContain('file:b incremental');
+  await world.settle(kv.protections.release(OWNER, signal));
+  expect(await backUp('WITH (incremental)')).toContain('file:b full');
+  const txn = kv.begin({ txnMaxBytes: 1000, signal });
+  await txn.put(RECOVERY_KEY, Buffer.from('1'), undefined);
+  await world.settle(Promise.resolve(txn.commit()));
+  expect(await backUp('WITH (incremental)')).toContain('file:b full');
+  expect(await backUp('WITH (continuous)')).toContain('file:b incremental');
+  await world.settle(kv.protections.release(OWNER, signal));
+  await run('UPDATE t SET n = n + 1');
+  await world.run(12_000);
+  expect(await job()).toMatchObject({ state: 'running', error: undefined });
+  expect((await run("SHOW BACKUPS IN 'file:b'")).match(/ sim /g)).toHaveLength(4);
+  expect(await restored()).toBe('SELECT 1 12');
+});
+
+it('a full store or a cancelled statement leaves no file, job or protection', async () => {
+  const { world, stores, client, jobs, backUp, protections } = await start(7);
+  const left = async (): Promise<unknown[]> => [
+    ...stores.objects.keys(),
+    ...(await jobs()),
+    ...(await protections()),
+  ];
+  stores.capacityBytes = 700;
+  for (const options of ['', 'WITH (continuous)', 'WITH (incremental)']) {
+    expect(await backUp(options)).toBe('53100');
+    expect(await left()).toEqual([]);
+  }
+  stores.capacityBytes = Infinity;
+  stores.fault = ({ path }) => (path.includes('/data/') ? { stallMs: 1000 } : undefined);
+  const cancelled = client.run("BACKUP TO 'file:b'");
+  await world.run(500);
+  client.session.cancel();
+  expect(await world.settle(cancelled)).toBe('57014');
+  await world.run(2000);
+  expect(await left()).toEqual([]);
+  expect(await backUp('WITH (standalone)')).toContain('file:b full');
+  expect(await protections()).toEqual([]);
+});
+
+it('without an active job, polling the jobs wakes no range', async () => {
+  const { world, cluster, other, run, jobs, backUp, protections } = await start(8);
+  await backUp('WITH (continuous)');
+  expect(await run("CANCEL BACKUP 'file:b'")).toBe('CANCEL BACKUP');
+  expect(await protections()).toEqual([]);
+  await world.run(15_000);
+  expect(await jobs()).toEqual([]);
+  expect(must(cluster.at(other).node).store.quiet.awakeCount).toBe(0);
+});
