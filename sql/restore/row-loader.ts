@@ -61,7 +61,9 @@ interface IndexLoad {
 
 export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps<Loaded> {
   const { kv, snapshot, ids } = ports;
-  const indexes = tables.flatMap(indexLoadsOf).sort((a, b) => (a.span.start < b.span.start ? -1 : 1));
+  const indexes = tables
+    .flatMap(indexLoadsOf)
+    .sort((a, b) => (a.span.start < b.span.start ? -1 : 1));
   const translator = new RowTranslator(ids, tables, () => kv.uniqueInt());
   const batches = new Batches(ports);
   const counts = new Map<number, number>();
@@ -136,6 +138,10 @@ class Batch {
   readonly packed: (readonly [tableId: number, rows: PackedRows])[] = [];
   readonly entries: TableEntry[] = [];
   bytes = 0;
+
+  get firstTableId(): number {
+    return this.packed[0]?.[0] ?? must(this.entries[0]).tableId;
+  }
 }
 
 /** Collects the next batch while earlier ones are committing. */
@@ -145,6 +151,7 @@ class Batches {
   /** The commits in flight, oldest first. */
   readonly #sent: Promise<void>[] = [];
   #rangeBytes = 0;
+  #isFirst = true;
   #isClosed = false;
 
   constructor(ports: LoadPorts) {
@@ -158,6 +165,7 @@ class Batches {
     this.#rangeBytes += bytes;
     if (this.#rangeBytes < RANGE_PARTS * bulkSizes.partBytes) return yield* this.#sendIfFull();
     this.#rangeBytes = 0;
+    yield* this.flush();
     yield* this.#splitAt(keyAfter(rows.key(rows.count - 1)));
   }
 
@@ -182,7 +190,6 @@ class Batches {
   /** Splits where there are no rows yet. A range does not split while a large transaction commits in it (RANGE-2). */
   *#splitAt(key: Key): Steps<void> {
     const { kv, signal } = this.#ports;
-    yield* this.flush();
     try {
       yield* wait(kv.splitAt(key, signal, true));
     } catch (error) {
@@ -193,8 +200,14 @@ class Batches {
 
   *#sendIfFull(): Steps<void> {
     const { bytes, packed } = this.#next;
-    if (bytes >= BATCH_PARTS * bulkSizes.partBytes || packed.length >= BATCH_INDEXES_MAX)
-      yield* this.#send();
+    const isLarge = bytes >= BATCH_PARTS * bulkSizes.partBytes;
+    if (isLarge && this.#isFirst) {
+      // A large load gets its own range, so that it does not delay the writes to live tables.
+      this.#isFirst = false;
+      yield* this.#settle(0);
+      yield* this.#splitAt(tablePrefix(this.#next.firstTableId));
+    }
+    if (isLarge || packed.length >= BATCH_INDEXES_MAX) yield* this.#send();
   }
 
   *#send(): Steps<void> {
@@ -211,14 +224,13 @@ class Batches {
     while (this.#sent.length > count) yield* wait(this.#sent.shift());
   }
 
-  async #commit({ packed, entries }: Batch): Promise<void> {
+  async #commit({ packed, entries, firstTableId }: Batch): Promise<void> {
     const { kv, signal } = this.#ports;
     for (let tries = 1; !this.#isClosed; tries++) {
       const txn = kv.begin({ txnMaxBytes: Infinity, signal });
       try {
         // A commit reports a changed fence as a conflict. A read tells that the load was discarded.
-        const first = packed[0]?.[0] ?? must(entries[0]).tableId;
-        if (tries > 1) await txn.get(indexPrefix(first, 0), loading(first));
+        if (tries > 1) await txn.get(indexPrefix(firstTableId, 0), loading(firstTableId));
         for (const [tableId, rows] of packed) {
           const isBulk = rows.sizeOf(0, rows.count) >= bulkSizes.extentBytesMin / 4;
           await txn.putPacked(allOf(rows), loading(tableId), isBulk);

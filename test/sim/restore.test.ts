@@ -61,7 +61,7 @@ it('splits ahead of the rows, and shows the result on all nodes at once', () =>
     const ranges = await at.world.settle(
       must(at.cluster.kv(other)).listRanges(TABLES_SPAN, signal),
     );
-    expect(ranges).toHaveLength(2);
+    expect(ranges).toHaveLength(3);
   }));
 
 it('removes the rows of a restore whose node has crashed', () =>
