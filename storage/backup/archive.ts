@@ -1,6 +1,7 @@
 /**
  * An archive is the backups at one location, as one operation accesses them. This folder defines their format, which
- * knows keys, values and timestamps but neither the cluster nor SQL. docs/internals/11-feeds-and-backups.md describes it.
+ * knows keys, values and timestamps but neither the cluster nor SQL. docs/internals/11-feeds-and-backups.md describes
+ * it.
  */
 import type { BackupPorts, ObjectStore } from '../../src/base/env/object-store.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';

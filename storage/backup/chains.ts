@@ -2,8 +2,8 @@
  * Lists the chains at a location, and finds the times that they cover.
  *
  * A chain is one continuous timeline of segments, with full backups anywhere on it. A time can be restored if a full
- * backup lies at or before it and no segment between the two is missing. Segments are numbered and named by their start,
- * so a listing shows the gaps, and only the last manifest before each gap has to be read.
+ * backup lies at or before it and no segment between the two is missing. Segments are numbered and named by their
+ * start, so a listing shows the gaps, and only the last manifest before each gap has to be read.
  */
 import { must } from '../../src/base/assert.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';

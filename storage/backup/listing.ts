@@ -1,4 +1,6 @@
-/** Lists the intervals to which a location can be restored. It reads only the headers of manifests, and needs no key. */
+/**
+ * Lists the intervals to which a location can be restored. It reads only the headers of manifests, and needs no key.
+ */
 import type { BackupError, BackupInterval, BackupListing } from '../../src/base/kv/backups.ts';
 import type { Archive } from './archive.ts';
 import type { Chain } from './chains.ts';

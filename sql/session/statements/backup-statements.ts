@@ -1,6 +1,6 @@
 /**
- * BACKUP, CANCEL BACKUP, SHOW BACKUPS, SHOW BACKUP JOBS and VERIFY BACKUP. They check the user and the options, and leave
- * the work to the node's backup service, outside of any transaction of the session.
+ * BACKUP, CANCEL BACKUP, SHOW BACKUPS, SHOW BACKUP JOBS and VERIFY BACKUP. They check the user and the options, and
+ * leave the work to the node's backup service, outside of any transaction of the session.
  */
 import type { BackupError, BackupRequest, Backups } from '../../../src/base/kv/backups.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -1,6 +1,6 @@
 /**
- * Keeps the state of the cluster's backup jobs in memory, so that a status request never waits for a range, a node or
- * a store. The rows are those that the scheduler has read last. The monitor asks the nodes for their progress only while
+ * Keeps the state of the cluster's backup jobs in memory, so that a status request never waits for a range, a node or a
+ * store. The rows are those that the scheduler has read last. The monitor asks the nodes for their progress only while
  * a job or a restore is active.
  */
 import type { BackupJobStatus } from '../../base/kv/backups.ts';

@@ -81,8 +81,8 @@ export class JobRequests {
   }
 
   /**
-   * Waits briefly until the location's continuous job, if it has one, has written `asOf` or else the present. Returns the
-   * job's row.
+   * Waits briefly until the location's continuous job, if it has one, has written `asOf` or else the present. Returns
+   * the job's row.
    */
   async catchUp(
     location: string,

@@ -104,8 +104,8 @@ export class JobRows {
   }
 
   /**
-   * Replaces a row with the result of `change`, or deletes it for undefined. `change` is repeated after a conflict or an
-   * ambiguous commit, so it may see its own result. `now` is at or above every commit that was acknowledged before.
+   * Replaces a row with the result of `change`, or deletes it for undefined. `change` is repeated after a conflict or
+   * an ambiguous commit, so it may see its own result. `now` is at or above every commit that was acknowledged before.
    */
   update<Result extends Job | undefined>(
     location: string,
@@ -125,8 +125,8 @@ export class JobRows {
   }
 
   /**
-   * Returns the random name of this cluster, after storing `proposed` if it has none. The cluster id would not do: a new
-   * cluster in the directory of a destroyed one has the same id.
+   * Returns the random name of this cluster, after storing `proposed` if it has none. The cluster id would not do: a
+   * new cluster in the directory of a destroyed one has the same id.
    */
   source<Proposed extends string | undefined>(
     signal: AbortSignal,

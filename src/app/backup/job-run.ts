@@ -153,7 +153,9 @@ export class JobRun {
     return { chain, clusterId: this.host.clusterId, key: this.#key };
   }
 
-  /** Returns the chain that the job can continue, after renewing its protection. Throws `ChainEnded` if there is none. */
+  /**
+   * Returns the chain that the job can continue, after renewing its protection. Throws `ChainEnded` if there is none.
+   */
   async resumeChain(checksFiles: boolean): Promise<JobChain> {
     const { chain, key } = this.#job;
     if (chain === undefined) throw new ChainEnded('there is no previous backup to continue');
@@ -233,7 +235,9 @@ export class JobRun {
     }
   }
 
-  /** Removes expired backups and orphaned files, and returns the chains as they were before. Failures are only logged. */
+  /**
+   * Removes expired backups and orphaned files, and returns the chains as they were before. Failures are only logged.
+   */
   async cleanUp(
     archive: Archive,
     current: string | undefined,

@@ -21,7 +21,7 @@ import { BACKUP_QUESTIONS } from './questions.ts';
 const TICK_MS = 1000;
 /** A job is taken over when its heartbeat has stood still this long and its node is down. */
 const DOWN_MS = 1500;
-/** The same for a node that seems to be up. */
+/** A job is taken over after this much silence even if its node seems to be up. */
 const SILENT_MS = 10_000;
 /** A node waits this long before it tries a job again that it could not run. */
 const BACKOFF_MS = 2500;
