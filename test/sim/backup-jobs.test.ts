@@ -1,5 +1,5 @@
 /** Runs backup jobs on a simulated cluster: takeovers, failures of the store, and lost protections. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { BackupJobStatus } from '../../src/base/kv/backups.ts';
 import { RECOVERY_KEY } from '../../src/base/kv/keyspace.ts';
@@ -178,4 +178,25 @@ it('without an active job, polling the jobs wakes no range', async () => {
   await world.run(15_000);
   expect(await jobs()).toEqual([]);
   expect(must(cluster.at(other).node).store.quiet.awakeCount).toBe(0);
+});
+
+it('the status follows the jobs of other nodes, and asks for nothing once they have ended', async () => {
+  const { world, cluster, other, kv, run, job, backUp } = await start(9);
+  const node = must(cluster.at(other).node);
+  expect(node.status().backups).toEqual([]);
+  await backUp('WITH (continuous)');
+  await world.run(4000);
+  const [status] = node.status().backups ?? [];
+  expect(status).toMatchObject({ location: 'file:b', kind: 'continuous', state: 'running' });
+  expect(status?.restorableAgeMs).toBeGreaterThanOrEqual(4000);
+  expect(status?.feedLagMs).toBeLessThan(2000);
+  expect(await job()).toMatchObject({ doneBytes: 0, totalBytes: 0 });
+
+  await run("CANCEL BACKUP 'file:b'");
+  await world.run(15_000);
+  const calls = [vi.spyOn(kv, 'begin'), vi.spyOn(kv.peers, 'askPeers')];
+  expect(node.status().backups).toEqual([]);
+  await world.run(2000);
+  for (const call of calls) expect(call).not.toHaveBeenCalled();
+  expect(node.store.quiet.awakeCount).toBe(0);
 });

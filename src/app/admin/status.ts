@@ -1,6 +1,4 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
-import type { BackupJobStatus } from '../../base/kv/backups.ts';
-
 export interface RangeStatus {
   readonly rangeId: number;
   readonly generation: number;
@@ -63,7 +61,10 @@ export interface NodeStatus {
 }
 
 /** A backup job, without its error, which only superusers may see. */
-export interface BackupStatus extends Pick<BackupJobStatus, 'location' | 'kind' | 'state'> {
+export interface BackupStatus {
+  readonly location: string;
+  readonly kind: 'full' | 'incremental' | 'continuous' | 'restore';
+  readonly state: 'waiting' | 'running' | 'retrying' | 'done' | 'failed';
   /** The age of the newest restorable point. Absent if there is none yet. */
   readonly restorableAgeMs?: number | undefined;
   /** The age of the resolved timestamp of the job's feed. Absent unless the job is reading its feed. */

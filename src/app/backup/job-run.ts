@@ -79,7 +79,8 @@ export class JobRun {
   readonly archive: Archive;
   /** Notified when the row changes and when the feed delivers. */
   readonly wakeup: Wakeup;
-  readonly progress = { doneBytes: 0, totalBytes: 0 };
+  /** The progress of the running full backup, or zeros. */
+  progress = { doneBytes: 0, totalBytes: 0 };
   /** The segments that are being written. */
   segments: FeedSegments | undefined;
   readonly #rows: JobRows;
@@ -206,7 +207,6 @@ export class JobRun {
     ts: Timestamp | undefined,
   ): Promise<Written> {
     this.#heldTs = floor;
-    Object.assign(this.progress, { doneBytes: 0, totalBytes: 0 });
     try {
       const at = ts ?? maxTimestamp(floor, (await this.#rows.list(archive.signal)).ts);
       this.#heldTs = at;
@@ -214,6 +214,7 @@ export class JobRun {
       return writtenOf(await writeFull(archive, this.targetOf(chain), at, rows));
     } finally {
       this.#heldTs = undefined;
+      this.progress = { doneBytes: 0, totalBytes: 0 };
     }
   }
 

@@ -33,7 +33,7 @@ export class ProgressLine {
     );
   }
 
-  /** Like `show`, with a bar on a terminal. `totalBytes` is an estimate, which may be too low, or 0 if it is unknown. */
+  /** Like `show`, with a bar on a terminal. `totalBytes` is an estimate, or 0 if it is unknown. */
   showBytes(what: string, doneBytes: number, totalBytes: number): void {
     if (!this.#isDue()) return;
     const done = (doneBytes / MIB).toFixed(1);

@@ -39,6 +39,7 @@ export function showProgress(url: string, job: WatchedJob, line: ProgressLine): 
         line.print(`Retrying after an error: ${printable(error)}`);
         lastError = error;
       }
+      if (Number(done) === 0) continue;
       line.showBytes(
         job.kind === 'restore' ? 'Restoring' : 'Backing up',
         Number(done),

@@ -1,6 +1,6 @@
 /**
  * Runs one statement for `quorate backup` or `quorate restore`. Results go to standard output, and progress and errors
- * to standard error. The first SIGINT or SIGTERM cancels the statement, and the second one ends the process.
+ * to standard error. The first SIGINT or SIGTERM cancels the statement, and a later one ends the process.
  */
 import os from 'node:os';
 import process from 'node:process';
@@ -18,6 +18,8 @@ import { printResult } from './sql.ts';
 export type StatementOptions = Readonly<Record<string, string | boolean | undefined>>;
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+/** One Ctrl-C can arrive twice: from the terminal, and from a wrapper such as npx or timeout. */
+const REPEATED_SIGNAL_MS = 1000;
 
 export function withOptions(options: StatementOptions): string {
   const given = Object.entries(options).flatMap(([name, value]) => {
@@ -87,7 +89,8 @@ class Interruption {
 
   constructor(client: WireClient, report: (text: string) => void) {
     this.#onSignal = (signal) => {
-      this.close();
+      if (this.exitCode !== undefined) return;
+      setTimeout(() => this.close(), REPEATED_SIGNAL_MS).unref();
       this.exitCode = 128 + os.constants.signals[signal];
       report('Canceling. Press Ctrl-C again to exit without waiting.');
       client.cancel().catch(() => client.destroy());

@@ -101,18 +101,23 @@ it('shows notices, and needs a new name for every table or none', async () => {
   await expect(quorate(...restore, '--as', 'a', '--as', 'b')).rejects.toThrow('give --as once');
 });
 
-it.each([[[]], [['--continuous']]])('cancels a backup %j on SIGINT', async (flags) => {
-  const protect = vi.spyOn(server.kv.protections, 'protect');
-  // The job stands still from the moment at which it has started.
-  protect.mockImplementation((_, signal) => {
-    process.emit('SIGINT', 'SIGINT');
-    return new Promise((_, reject) =>
-      signal.addEventListener('abort', () => reject(signal.reason as Error)),
-    );
-  });
-  expect(await quorate('backup', 'file:interrupted', ...flags)).toMatchObject({ code: 130 });
-  expect((await quorate('backup', 'jobs')).stdout).not.toContain('interrupted');
-});
+it.each([[[]], [['--continuous']]])(
+  'cancels a backup %j on SIGINT, which may arrive twice',
+  async (flags) => {
+    const wasHandled: boolean[] = [];
+    const protect = vi.spyOn(server.kv.protections, 'protect');
+    // The job stands still from the moment at which it has started.
+    protect.mockImplementation((_, signal) => {
+      for (let i = 0; i < 2; i++) wasHandled.push(process.emit('SIGINT', 'SIGINT'));
+      return new Promise((_, reject) =>
+        signal.addEventListener('abort', () => reject(signal.reason as Error)),
+      );
+    });
+    expect(await quorate('backup', 'file:interrupted', ...flags)).toMatchObject({ code: 130 });
+    expect(wasHandled).toEqual([true, true]);
+    expect((await quorate('backup', 'jobs')).stdout).not.toContain('interrupted');
+  },
+);
 
 it.each([
   [true, 3, 4, '\rBacking up: [##################------] 3.0 of about 4.0 MiB (75 %)\x1b[K'],
