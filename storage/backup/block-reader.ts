@@ -34,7 +34,7 @@ function overlaps(spans: readonly Span[], { start, end }: Span): boolean {
   return span !== undefined && span.start < end;
 }
 
-export function blocksOfFile({ dataKey }: Manifest, { name, blocks }: FileEntry): Block[] {
+function blocksOfFile({ dataKey }: Manifest, { name, blocks }: FileEntry): Block[] {
   const cipher = new FileCipher(dataKey, name);
   let end = 0;
   return blocks.map((entry, number) => {
@@ -74,13 +74,41 @@ export async function* blocksIn(
 }
 
 /** Checks the stored bytes of a block against its checksum. */
-export function checkStored(archive: Archive, block: Block, stored: Buffer | undefined): Buffer {
+function checkStored(archive: Archive, block: Block, stored: Buffer | undefined): Buffer {
   if (stored === undefined) throw new DamagedFile(archive, block.file, 'is missing');
   if (stored.length < block.storedBytes)
     throw new DamagedFile(archive, block.file, 'is damaged: it is too short');
   if (sha256(stored).toString('base64') !== block.sha256)
     throw damagedBlock(archive, block, 'checksum mismatch');
   return stored;
+}
+
+export function sizeOfFile({ blocks }: FileEntry): number {
+  return blocks.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+}
+
+/** Reads a whole file, and checks its size and its checksums. `onBlock` gets the stored bytes of each block. */
+export async function checkFile(
+  archive: Archive,
+  manifest: Manifest,
+  file: FileEntry,
+  onBlock?: (block: Block, stored: Buffer) => Promise<void>,
+): Promise<void> {
+  const { store, signal, pause } = archive;
+  const size = sizeOfFile(file);
+  const bytes = await store.read(file.name, { offset: 0, length: size + 1 }, signal);
+  if (bytes !== undefined && bytes.length > size)
+    throw new DamagedFile(archive, file.name, 'is damaged: it is too long');
+  for (const block of blocksOfFile(manifest, file)) {
+    const stored = checkStored(
+      archive,
+      block,
+      bytes?.subarray(block.offset, block.offset + block.storedBytes),
+    );
+    await onBlock?.(block, stored);
+    await pause();
+    signal.throwIfAborted();
+  }
 }
 
 /** Decrypts and decompresses the checked bytes of a block. */

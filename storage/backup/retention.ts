@@ -1,7 +1,7 @@
 /**
  * Removes expired backups, and the files that crashed writers have left. It touches only the chains of one cluster.
  *
- * A backup expires only if a newer full backup has all its files. An expiry marker first hides the expired part of a
+ * A backup expires only if a newer full backup passes its checksums. An expiry marker first hides the expired part of a
  * chain from readers. Then its manifests are removed, then its data, and an interrupted run is completed by the next.
  */
 import { BackupError } from '../../src/base/kv/backups.ts';
@@ -9,10 +9,9 @@ import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, addMs } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
-import { filesIn } from './block-reader.ts';
+import { checkFile, filesIn } from './block-reader.ts';
 import type { Chain, ListedFull } from './chains.ts';
 import { isUnreadable, listChains, segmentFile, segmentsBetween } from './chains.ts';
-import type { FileEntry } from './manifest.ts';
 import { ManifestReader, readHeader } from './manifest.ts';
 import type { ParsedName } from './names.ts';
 import {
@@ -98,22 +97,18 @@ async function newBases(
   return bases;
 }
 
-/** Checks that a full backup can be decrypted and that its files exist with their sizes. It does not read them. */
+/** Checks that a full backup can be decrypted, and reads all its files to verify their checksums. */
 async function isIntact(
   archive: Archive,
   manifests: ManifestReader,
   full: ListedFull,
 ): Promise<boolean> {
-  let isWhole = true;
-  const check = async ({ name, blocks }: FileEntry): Promise<void> => {
-    const offset = blocks.reduce((sum, { storedBytes }) => sum + storedBytes, 0) - 1;
-    const end = await archive.store.read(name, { offset, length: 2 }, archive.signal);
-    if (end?.length !== 1) isWhole = false;
-  };
   try {
     const manifest = await manifests.read(full);
-    await forEachAtOnce(filesIn(archive, manifest, [{ start: KEY_MIN, end: KEY_MAX }]), check);
-    return isWhole;
+    for await (const file of filesIn(archive, manifest, [{ start: KEY_MIN, end: KEY_MAX }])) {
+      await checkFile(archive, manifest, file);
+    }
+    return true;
   } catch (error) {
     if (isUnreadable(error) || hasCode(error, 'wrong_key')) return false;
     throw error;

@@ -14,8 +14,8 @@ import type { Archive } from './archive.ts';
 import { DamagedFile, noBackup } from './archive.ts';
 import type { Block } from './block-reader.ts';
 import {
-  blocksOfFile,
-  checkStored,
+  checkFile,
+  sizeOfFile,
   damagedBlock,
   expand,
   readList,
@@ -120,7 +120,11 @@ class Verifier {
     if (manifest === undefined) return;
     this.#isEncrypted ||= manifest.key !== undefined;
     const checkAll = (files: readonly FileEntry[]): Promise<void> =>
-      forEachAtOnce(files, (file) => this.#checkFile(manifest, file).catch(this.#report), sizeOf);
+      forEachAtOnce(
+        files,
+        (file) => this.#checkFile(manifest, file).catch(this.#report),
+        sizeOfFile,
+      );
     for (const list of manifest.lists) {
       const files = this.#checkFile(manifest, list, true).then(() =>
         readList(this.#archive, manifest, list),
@@ -130,26 +134,14 @@ class Verifier {
     await checkAll(manifest.files);
   }
 
-  async #checkFile(manifest: Manifest, file: FileEntry, isList = false): Promise<void> {
+  #checkFile(manifest: Manifest, file: FileEntry, isList = false): Promise<void> {
     const archive = this.#archive;
-    const size = sizeOf(file);
     this.result.files++;
-    this.result.sizeBytes += size;
-    const bytes = await archive.store.read(
-      file.name,
-      { offset: 0, length: size + 1 },
-      archive.signal,
-    );
-    if (bytes !== undefined && bytes.length > size)
-      throw new DamagedFile(archive, file.name, 'is damaged: it is too long');
-    for (const block of blocksOfFile(manifest, file)) {
-      const part = bytes?.subarray(block.offset, block.offset + block.storedBytes);
-      const stored = checkStored(archive, block, part);
+    this.result.sizeBytes += sizeOfFile(file);
+    return checkFile(archive, manifest, file, async (block, stored) => {
       if (this.#options.isDeep && !isList)
         this.#checkBlock(manifest, block, await expand(archive, block, stored));
-      await archive.pause();
-      archive.signal.throwIfAborted();
-    }
+    });
   }
 
   #checkBlock({ from, to }: Manifest, block: Block, bytes: Buffer): void {
@@ -196,10 +188,6 @@ class Verifier {
       await scanned.return();
     }
   }
-}
-
-function sizeOf({ blocks }: FileEntry): number {
-  return blocks.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
 }
 
 interface Fingerprint {

@@ -220,11 +220,14 @@ describe('retention', () => {
     expect(model.files().filter((name) => name.includes(full.slice(-21)))).toEqual([]);
   });
 
-  it('keeps old backups until a newer full backup has all its files', async () => {
+  it.each([
+    ['lacks a file', () => undefined],
+    ['has a flipped bit', flip],
+  ])('keeps old backups while the newer full backup %s', async (_, damage) => {
     const { model } = await chain();
     const later = new BackupModel({ stores: model.stores, start: 500 });
     later.commit(rows('later'));
-    const undo = later.change(must(dataOf(later, (await later.full()).name)[0]), () => undefined);
+    const undo = later.change(must(dataOf(later, (await later.full()).name)[0]), damage);
     await later.expire(9000);
     expect(await model.restore(140)).toEqual(model.expected(140));
     undo();
