@@ -3,12 +3,11 @@
  * creating different objects do not block each other. A reserved id that is not used is lost.
  */
 import type { KvClient, LockOptions } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { runTransaction } from '../../src/base/kv/run-transaction.ts';
 import { FIRST_OBJECT_ID, ID_COUNTER_KEY } from '../catalog/store/catalog-keys.ts';
 
 const BATCH_SIZE = 64;
 const TXN_BYTES = 1 << 16;
-const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
 export class ObjectIds {
@@ -36,28 +35,20 @@ export class ObjectIds {
   }
 
   /** Reserves `count` consecutive ids, and returns the first. */
-  async reserve(count: number): Promise<number> {
-    for (let tries = 1; ; tries++) {
-      const txn = this.#kv.begin({
-        txnMaxBytes: TXN_BYTES,
-        signal: new AbortController().signal,
-      });
-      try {
+  reserve(count: number): Promise<number> {
+    const { signal } = new AbortController();
+    // Retrying after an ambiguous commit is safe. At worst, one batch of ids is lost.
+    return runTransaction(
+      this.#kv,
+      { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' },
+      async (txn) => {
         const [row] = await txn.lock([ID_COUNTER_KEY], undefined, LOCK);
         const text = Buffer.from(row?.value ?? []).toString('latin1');
         // The counter stores the highest id reserved so far.
         const last = text === '' ? FIRST_OBJECT_ID - 1 : Number(text);
-        const end = Buffer.from(String(last + count), 'latin1');
-        await txn.put(ID_COUNTER_KEY, end, undefined);
-        await txn.commit();
+        await txn.put(ID_COUNTER_KEY, Buffer.from(String(last + count), 'latin1'), undefined);
         return last + 1;
-      } catch (error) {
-        txn.rollback();
-        // Retrying after an ambiguous commit is safe. At worst, one batch of ids is lost.
-        const canRepeat =
-          error instanceof KvError && (error.retry === 'transaction' || error.code === 'ambiguous');
-        if (!canRepeat || tries >= TRIES_MAX) throw error;
-      }
-    }
+      },
+    );
   }
 }

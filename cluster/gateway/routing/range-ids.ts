@@ -6,6 +6,7 @@
 import type { Key } from '../../../src/base/span.ts';
 import { SYSTEM_SPAN, encodeId } from '../../../src/base/kv/keyspace.ts';
 import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
 
 type Transactions = Pick<KvClient, 'begin'>;
 
@@ -49,17 +50,10 @@ export function clearAutoSplitMarker(
   });
 }
 
-async function inTransaction<T>(
+function inTransaction<T>(
   kv: Transactions,
   signal: AbortSignal,
   work: (txn: SessionTxn) => Promise<T>,
 ): Promise<T> {
-  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
-  try {
-    const result = await work(txn);
-    await txn.commit();
-    return result;
-  } finally {
-    txn.rollback();
-  }
+  return runTransaction(kv, { txnMaxBytes: TXN_BYTES, signal, retry: 'never' }, work);
 }

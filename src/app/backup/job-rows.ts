@@ -9,7 +9,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { BackupErrorCode, BackupRequest } from '../../base/kv/backups.ts';
 import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
 import type { KvClient, SessionTxn } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
+import { runTransaction } from '../../base/kv/run-transaction.ts';
 import type { Key } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -17,7 +17,6 @@ import type { Timestamp } from '../../base/timestamp.ts';
 const JOBS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}backup/jobs/` as Key);
 const SOURCE_KEY = `${SYSTEM_SPAN.start}backup/source` as Key;
 const TXN_BYTES = 1 << 20;
-const TRIES_MAX = 20;
 
 /** A full backup or a segment that is durable. */
 export interface Written {
@@ -147,23 +146,15 @@ export class JobRows {
     });
   }
 
-  async #inTxn<T>(
+  #inTxn<T>(
     signal: AbortSignal,
     asOf: Timestamp | undefined,
     work: (txn: SessionTxn) => Promise<T>,
   ): Promise<T> {
-    for (let tries = 1; ; tries++) {
-      const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal, asOf });
-      try {
-        const result = await work(txn);
-        await txn.commit();
-        return result;
-      } catch (error) {
-        const mayRetry = error instanceof KvError && (error.retry !== 'never' || error.ambiguous);
-        if (!mayRetry || tries >= TRIES_MAX) throw error;
-      } finally {
-        txn.rollback();
-      }
-    }
+    return runTransaction(
+      this.#kv,
+      { txnMaxBytes: TXN_BYTES, signal, asOf, retry: 'ambiguous' },
+      work,
+    );
   }
 }

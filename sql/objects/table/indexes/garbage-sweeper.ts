@@ -20,6 +20,7 @@ import type { KvClient, SessionTxn } from '../../../../src/base/kv/kv-client.ts'
 import { KvError } from '../../../../src/base/kv/kv-errors.ts';
 import { indexPrefix } from '../../../../src/base/kv/keyspace.ts';
 import type { DroppedSpan } from '../../../../src/base/kv/space-admin.ts';
+import { runTransaction } from '../../../../src/base/kv/run-transaction.ts';
 import { GARBAGE_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
@@ -171,16 +172,8 @@ export class GarbageSweeper {
     });
   }
 
-  async #inTxn(
-    asOf: Timestamp | undefined,
-    work: (txn: SessionTxn) => Promise<void>,
-  ): Promise<void> {
-    const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#abort.signal, asOf });
-    try {
-      await work(txn);
-      await txn.commit();
-    } finally {
-      txn.rollback();
-    }
+  #inTxn(asOf: Timestamp | undefined, work: (txn: SessionTxn) => Promise<void>): Promise<void> {
+    const { signal } = this.#abort;
+    return runTransaction(this.#kv, { txnMaxBytes: TXN_BYTES, signal, asOf, retry: 'never' }, work);
   }
 }

@@ -16,6 +16,7 @@ import type {
   SessionTxn,
 } from '../../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import { runTransaction } from '../../../../src/base/kv/run-transaction.ts';
 import type { Steps } from '../../../../src/base/steps.ts';
 import { run, wait } from '../../../../src/base/steps.ts';
 import { CatalogCache } from '../../../catalog/store/catalog-cache.ts';
@@ -197,19 +198,13 @@ async function changeIndex(
   }
 }
 
-async function inTxn<T>(
+function inTxn<T>(
   kv: KvClient,
   signal: AbortSignal,
   work: (txn: SessionTxn) => Steps<T>,
 ): Promise<T> {
-  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
-  try {
-    const result = await run(work(txn));
-    await txn.commit();
-    return result;
-  } finally {
-    txn.rollback();
-  }
+  const options = { txnMaxBytes: TXN_BYTES, signal, retry: 'never' } as const;
+  return runTransaction(kv, options, async (txn) => run(work(txn)));
 }
 
 /** Creates a schema editor without a session. It supports only changes that touch no rows and bind no expressions. */

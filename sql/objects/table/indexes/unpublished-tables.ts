@@ -9,7 +9,7 @@
  * The loader keeps a key locked, as an index build does. The sweeper discards the tables once that lock is gone.
  */
 import type { KvClient, KvTxn, LockOptions } from '../../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import { runTransaction } from '../../../../src/base/kv/run-transaction.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import { keyAfter } from '../../../../src/base/span.ts';
 import { run } from '../../../../src/base/steps.ts';
@@ -22,7 +22,6 @@ import { BuildLock, ifUnlocked } from './index-build.ts';
 
 /** The schema version of a table that is being loaded. Its descriptor must get a higher one. */
 export const LOADING_VERSION = 1;
-const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
 export function loadLock(kv: KvClient, signal: AbortSignal, key: Key): BuildLock {
@@ -81,22 +80,10 @@ async function setFences(txn: KvTxn, indexes: readonly Garbage[], version: numbe
     await txn.bumpFence(unusedFence(id, version), LOCK);
 }
 
-/** Runs `work` in a transaction, and repeats it after a conflict. */
-async function retrying<T>(
+function retrying<T>(
   kv: KvClient,
   signal: AbortSignal,
   work: (txn: KvTxn) => Promise<T>,
 ): Promise<T> {
-  for (let tries = 1; ; tries++) {
-    const txn = kv.begin({ txnMaxBytes: Infinity, signal });
-    try {
-      const result = await work(txn);
-      await txn.commit();
-      return result;
-    } catch (error) {
-      if (!(error instanceof KvError) || error.retry === 'never' || tries >= TRIES_MAX) throw error;
-    } finally {
-      txn.rollback();
-    }
-  }
+  return runTransaction(kv, { txnMaxBytes: Infinity, signal, retry: 'conflict' }, work);
 }

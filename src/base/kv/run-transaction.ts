@@ -1,0 +1,35 @@
+/** Runs the internal transactions that belong to no session. */
+import type { BeginOptions, KvClient, SessionTxn } from './kv-client.ts';
+import { KvError } from './kv-errors.ts';
+
+export interface RunOptions extends BeginOptions {
+  /**
+   * When to run the work again: never, after a conflict, or also after an ambiguous commit. In the last case, the work
+   * must cope with its own earlier effects.
+   */
+  readonly retry: 'never' | 'conflict' | 'ambiguous';
+}
+
+const TRIES_MAX = 50;
+
+/** Runs `work` in a transaction, commits it, and returns the work's result. */
+export async function runTransaction<T>(
+  kv: Pick<KvClient, 'begin'>,
+  options: RunOptions,
+  work: (txn: SessionTxn) => Promise<T>,
+): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    const txn = kv.begin(options);
+    try {
+      const result = await work(txn);
+      await txn.commit();
+      return result;
+    } catch (error) {
+      if (!(error instanceof KvError) || options.retry === 'never' || tries >= TRIES_MAX)
+        throw error;
+      if (error.ambiguous ? options.retry !== 'ambiguous' : error.retry === 'never') throw error;
+    } finally {
+      txn.rollback();
+    }
+  }
+}
