@@ -3,10 +3,10 @@
  */
 import { nodeId, rangeId } from '../../../src/base/ids.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, formatKey } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN, formatKey, keyAfter } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { ROW_END, tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RangeOverview } from '../../../src/base/kv/cluster-admin.ts';
 import type { LeaderPreferences } from '../../../src/base/kv/leader-preference.ts';
 import {
@@ -131,13 +131,16 @@ export function* transferLeader(
 
 /** Splits a table's ranges. Each row gives values for the leading columns of the primary key. */
 function* splitTable(
-  ctx: SessionWith<'signal' | 'shared.kv'>,
+  ctx: SessionWith<'block' | 'signal' | 'shared.kv'>,
   table: TableDescriptor,
   rows: readonly (readonly Datum[])[],
 ): Steps<string> {
   requirePermanentTable(table);
   const codec = codecOf(table);
   const columns = keyColumnsOf(table, table.primary);
+  // A split survives a rollback. An index id that this transaction has allocated may then go to an index with other
+  // columns, so the split key must not look like any row key. The first index keeps its id as long as the table.
+  const mayIdBeReused = table.primary.id > 1 && ctx.block?.catalog.hasChanged === true;
   const starts = rows.map((values) => {
     if (values.length > columns.length) {
       throw new SqlError(
@@ -145,7 +148,8 @@ function* splitTable(
         `SPLIT AT has ${values.length} values, but the primary key has ${columns.length} columns`,
       );
     }
-    return indexSpan(codec.prefix, columns, { values, isInclusive: true }, undefined).start;
+    const { start } = indexSpan(codec.prefix, columns, { values, isInclusive: true }, undefined);
+    return mayIdBeReused && start.endsWith(ROW_END) ? keyAfter(start) : start;
   });
   // Split from the last key backward. The new right-hand range has no leader yet, and in this order the next split does
   // not need it.

@@ -12,8 +12,10 @@
  *
  * An id is a length byte followed by that many big-endian bytes, so ids sort numerically and contain few zero bytes.
  *
- * Every row key ends in `ROW_END`, and no split key does. The start of a range is therefore never a row key, and can
- * store the schema fence of the table in which the range begins (see `fenceKey`).
+ * The start of a range is never a row key, and can therefore store the schema fence of the table in which the range
+ * begins (see `fenceKey`). Within an index, no encoding of the columns is a prefix of another. A split key ends at or
+ * before the end of the columns, or continues after `ROW_END`, so it differs from every row key. Its last byte can
+ * still equal `ROW_END`, as for the integer 1, so that byte does not prove that a key is a row's.
  */
 import type { Key, Span } from '../span.ts';
 import { prefixSpan } from '../span.ts';
