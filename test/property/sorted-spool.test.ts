@@ -20,9 +20,13 @@ it('returns its items in order, between additions too, and closes its files', as
   );
   const steps = fc.array(step, { maxLength: 120, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(steps, async (all) => {
+    fc.asyncProperty(steps, fc.boolean(), async (all, hasBlocks) => {
       const scratch = new MemoryScratch();
-      const spool = new SortedSpool(KEYS, { scratch, memoryBytes: 700 });
+      // Either every item is larger than a block, or only the keys that begin with 7 are.
+      const sizeOf = (item: Key): number => (item.startsWith('7') ? 100_000 : item.length);
+      const spool = hasBlocks
+        ? new SortedSpool({ ...KEYS, sizeOf }, { scratch, memoryBytes: 200_000 })
+        : new SortedSpool(KEYS, { scratch, memoryBytes: 700 });
       const model: Key[] = [];
       for (const each of [...all, { end: KEY_MAX, limit: Infinity }]) {
         if (Array.isArray(each)) {
@@ -39,8 +43,22 @@ it('returns its items in order, between additions too, and closes its files', as
       expect(spool.isEmpty).toBe(true);
       expect(scratch.openCount).toBe(0);
     }),
-    { numRuns: 60 },
+    { numRuns: 100 },
   );
+});
+
+it('reads an item that is larger than a block only when it is taken', async () => {
+  let readCount = 0;
+  const read: typeof KEYS.read = (reader) => (readCount++, KEYS.read(reader));
+  const spool = new SortedSpool(
+    { ...KEYS, read },
+    { scratch: new MemoryScratch(), memoryBytes: 1 << 17 },
+  );
+  const large = (n: number): Key => `${n}`.padEnd(1 << 17, 'x') as Key;
+  for (let n = 10; n < 30; n++) await spool.add([large(n)]);
+  expect(readCount).toBe(0);
+  expect((await spool.take(KEY_MAX, 1)).items).toEqual([large(10)]);
+  expect(readCount).toBe(1);
 });
 
 it('keeps few files open however much it holds', async () => {

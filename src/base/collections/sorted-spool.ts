@@ -4,7 +4,7 @@
  *
  * Added items collect in memory. At `memoryBytes` they are sorted and written as a run. `FAN_IN` runs of one level are
  * merged into a run of the next level, so the number of runs grows with the logarithm of the size. Each run keeps one
- * block in memory.
+ * block in memory. An item that is larger than a block stays in its file until it is taken.
  */
 import { must } from '../assert.ts';
 import { ByteReader, ByteWriter } from '../bytes.ts';
@@ -45,13 +45,19 @@ const BLOCKS_IN_MEMORY = 256;
 /** The estimated memory of an item, apart from `sizeOf`. */
 const ITEM_BYTES = 200;
 
+interface Block {
+  readonly length: number;
+  /** Set if the block is a single large item. The key lets the run take part in a merge without reading the item. */
+  readonly largeKey: Key | undefined;
+}
+
 /** Sorted items: the current block in memory, and the remaining blocks in a file. */
 class Run<T> {
   key: Key | undefined;
   entries: Entry<T>[] = [];
   at = 0;
-  /** The lengths of the unread blocks, last block first. */
-  blocks: number[] = [];
+  /** The unread blocks, last block first. */
+  blocks: Block[] = [];
   offset = 0;
   readonly file: ScratchFile | undefined;
   readonly level: number;
@@ -138,28 +144,33 @@ export class SortedSpool<T> {
     let bytes = 0;
     for (let run = heap.top; run?.key !== undefined && run.key < end; run = heap.top) {
       if (bytes >= limitBytes) return { items, nextKey: run.key };
+      if (run.entries.length === 0) await this.#loadBlock(run);
       const { item } = must(run.entries[run.at++]);
       items.push(item);
       bytes += this.#memoryOf(item);
       run.key = run.entries[run.at]?.key;
-      if (run.key === undefined) await this.#loadBlock(run);
+      if (run.key === undefined) await this.#nextBlock(run);
       if (this.#isClosed) break;
       heap.settle();
     }
     return { items, nextKey: undefined };
   }
 
-  /** Replaces the run's entries with its next block, or ends the run. */
-  async #loadBlock(run: Run<T>): Promise<void> {
-    const length = run.blocks.pop();
-    if (run.file === undefined || length === undefined) {
-      run.setEntries([]);
+  /** Moves the run to its next block, or ends the run. */
+  async #nextBlock(run: Run<T>): Promise<void> {
+    const block = run.blocks.at(-1);
+    run.setEntries([]);
+    if (block === undefined) {
       run.file?.close();
       this.#spilled = this.#spilled.filter((each) => each !== run);
       if (run === this.#inMemory) this.#bytes = 0;
-      return;
-    }
-    const reader = new ByteReader(await run.file.read(run.offset, length));
+    } else if (block.largeKey === undefined) await this.#loadBlock(run);
+    else run.key = block.largeKey;
+  }
+
+  async #loadBlock(run: Run<T>): Promise<void> {
+    const { length } = must(run.blocks.pop());
+    const reader = new ByteReader(await must(run.file).read(run.offset, length));
     run.offset += length;
     const entries: Entry<T>[] = [];
     while (reader.remaining > 0) {
@@ -176,18 +187,26 @@ export class SortedSpool<T> {
     this.#spilled.push(merged);
     const blockBytes = this.#options.memoryBytes / BLOCKS_IN_MEMORY;
     const out = new ByteWriter();
+    const write = (items: readonly T[], largeKey: Key | undefined): void => {
+      if (items.length === 0) return;
+      for (const item of items) this.#format.write(out, item);
+      merged.blocks.push({ length: out.length, largeKey });
+      file.append(out.copy());
+      out.reset();
+    };
     for (;;) {
       const { items } = await this.#takeFrom(runs, KEY_MAX, blockBytes);
       if (this.#isClosed) return;
-      if (items.length === 0) break;
-      for (const item of items) this.#format.write(out, item);
-      const block = out.copy();
-      out.reset();
-      file.append(block);
-      merged.blocks.push(block.length);
+      const last = items.at(-1);
+      if (last === undefined) break;
+      // Only the last item can be large, because it reaches the limit by itself.
+      if (this.#memoryOf(last) > blockBytes) {
+        write(items.slice(0, -1), undefined);
+        write([last], this.#format.keyOf(last));
+      } else write(items, undefined);
       await scratch.whenWritten();
     }
     merged.blocks.reverse();
-    await this.#loadBlock(merged);
+    await this.#nextBlock(merged);
   }
 }
