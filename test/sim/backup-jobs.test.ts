@@ -1,5 +1,6 @@
 /** Runs backup jobs on a simulated cluster: takeovers, failures of the store, and lost protections. */
 import { expect, it, vi } from 'vitest';
+import type { NodeSettings } from '../../src/app/node/config.ts';
 import { must } from '../../src/base/assert.ts';
 import type { BackupJobStatus } from '../../src/base/kv/backups.ts';
 import { RECOVERY_KEY } from '../../src/base/kv/keyspace.ts';
@@ -11,8 +12,8 @@ const { signal } = new AbortController();
 const OWNER = 'backup file:b';
 
 /** Starts a cluster with a table of two ranges. Backups are requested at `gateway`, and observed at `other`. */
-async function start(seed: number) {
-  const at = await Setting.start(seed);
+async function start(seed: number, settings: Partial<NodeSettings> = {}) {
+  const at = await Setting.start(seed, settings);
   const { world, cluster } = at;
   const [gateway, other] = at.others;
   const client = await world.settle(at.connect(gateway));
@@ -114,6 +115,16 @@ it('BACKUP-1: a failing store keeps the protection back, and the chain continues
   expect(lagMs(await job())).toBeLessThan(7000);
   expect(await run("SHOW BACKUPS IN 'file:b'")).toMatch(/^SHOW( \S+){4} 1 \d+ +sim \S+$/);
   expect(await restored()).toBe('SELECT 1 12');
+});
+
+it('a job that only retries does not keep its protection from expiring', async () => {
+  const { world, stores, backUp, protections } = await start(4, { feedRetentionMs: 30_000 });
+  await backUp('WITH (continuous)');
+  const [{ ts }] = (await protections()) as [Protection];
+  stores.fault = ({ kind }) => (kind === 'create' ? 'error' : undefined);
+  await world.run(45_000);
+  const kept = (await protections()).filter(({ lost }) => lost === undefined);
+  for (const each of kept) expect((each.ts - ts) / TICKS_PER_MS).toBeGreaterThan(30_000);
 });
 
 it('segments continue during a slow full backup', async () => {

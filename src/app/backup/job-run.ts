@@ -154,9 +154,7 @@ export class JobRun {
     return { chain, clusterId: this.host.clusterId, key: this.#key };
   }
 
-  /**
-   * Returns the chain that the job can continue, after renewing its protection. Throws `ChainEnded` if there is none.
-   */
+  /** Returns the chain that the job can continue. Throws `ChainEnded` if there is none. */
   async resumeChain(checksFiles: boolean): Promise<JobChain> {
     const { chain, key } = this.#job;
     if (chain === undefined) throw new ChainEnded('there is no previous backup to continue');
@@ -164,7 +162,11 @@ export class JobRun {
     if (chain.recovery !== (await this.#rows.recovery(this.signal)))
       throw new ChainEnded('the cluster has been recovered since the previous backup');
     const end = checksFiles ? await this.storedEnd(chain.name, chain.end, true) : chain.end;
-    await this.advance(TS_ZERO);
+    // Only progress renews the protection. Otherwise a job that keeps failing would hold back history forever.
+    const owner = protectionOwner(this.#job.location);
+    const protections = await this.host.kv.protections.list(this.signal);
+    if (!protections.some((each) => each.owner === owner && each.lost === undefined))
+      throw new ChainEnded(HISTORY_GONE);
     return { ...chain, end };
   }
 
