@@ -143,19 +143,48 @@ describe('a protection', () => {
       }
     };
     await restartAndRun(3);
+    expect(node().status().warnings).toEqual([]);
+    await world.run(12_000);
     expect(await states()).toEqual(['abandoned live', 'healthy live']);
     expect(diagnose([{ address: 'a', status: node().status() }])).toEqual([
-      expect.stringContaining('"abandoned" has been idle for half of --feed-retention'),
+      expect.stringContaining('"abandoned" will expire soon'),
     ]);
     expect(metricsOf(node().status())).toMatch(/^quorate_protection_left_seconds 3\d\b/m);
     await restartAndRun(2);
     expect(await states()).toEqual(['abandoned expired', 'healthy live']);
     const { warnings, counters } = node().status();
-    expect(warnings).toEqual([expect.stringContaining('"abandoned" was lost')]);
+    expect(warnings).toEqual([expect.stringContaining('"abandoned" has expired')]);
     expect(counters).toMatchObject({ protectionsLiveNow: 1, protectionsLostNow: 1 });
     expect(await advance('abandoned')).toBe(false);
     await protect('abandoned');
     expect(await states()).toEqual(['abandoned live', 'healthy live']);
+  });
+
+  it('survives a daily backup that is a little late, warns only on the first day, and is removed after its loss', async () => {
+    const dayMs = 120_000;
+    const { world, cluster, node, protect, advance, states } = await start(
+      { feedRetentionMs: dayMs },
+      1,
+    );
+    const isWarning = () => node().status().warnings.length > 0;
+    const runHours = (hours: number) => world.run((hours * dayMs) / 24);
+    await protect('daily');
+    await runHours(17);
+    expect(isWarning()).toBe(false);
+    await runHours(2);
+    expect(isWarning()).toBe(true);
+    await runHours(6);
+    expect(await advance('daily')).toBe(true);
+    await runHours(23);
+    expect(isWarning()).toBe(false);
+    await runHours(2);
+    expect([isWarning(), await states()]).toEqual([true, ['daily live']]);
+    await runHours(23);
+    expect([isWarning(), await states()]).toEqual([true, ['daily expired']]);
+    cluster.crash(1);
+    await cluster.boot(1);
+    await runHours(6);
+    expect([isWarning(), await states()]).toEqual([false, []]);
   });
 
   it('is lost to a nearly full disk only if it is far behind and keeps garbage, oldest first', async () => {
@@ -176,7 +205,9 @@ describe('a protection', () => {
     expect(await states()).toEqual(['a live', 'b live', 'healthy live']);
     await sql('DELETE FROM t WHERE id = 2');
     await run(10);
-    expect(node().status().warnings).toEqual([expect.stringContaining('"b" is about to be lost')]);
+    expect(node().status().warnings).toEqual([
+      expect.stringContaining('"b" is about to be given up'),
+    ]);
     await run(30);
     expect(await states()).toEqual(['a live', 'b disk_full', 'healthy live']);
     await run(30);

@@ -1,16 +1,21 @@
 /**
  * Bounds the history that protections keep, and reports their state. A protection is marked as lost in two cases:
  *
- * - Its owner has not advanced it for `--feed-retention`. Every node measures that time with its monotonic clock, so a
- *   leader change loses nothing. The leader of the rows' range records the time in the row now and then, and a
- *   restarted node continues from there. Time during which the whole cluster was down does not count.
+ * - Its owner has not advanced it for `--feed-retention` and a grace period. Every node measures that time with its
+ *   monotonic clock, so a leader change loses nothing. The leader of the rows' range records the time in the row now
+ *   and then, and a restarted node continues from there. Time during which the whole cluster was down does not count.
  * - This node's disk stays nearly full, and the protection is the oldest one that keeps garbage on it.
  *
- * Either write fails if the owner has advanced the protection meanwhile, so a node with outdated rows does no harm.
+ * The row of a lost protection is removed after one more `--feed-retention`, which ends its warning. Each write is
+ * skipped if the owner has changed the row meanwhile, so a node with outdated rows does no harm.
  */
 import type { Env } from '../../../src/base/env/env.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { ProtectionRow, ProtectionRows } from '../../../src/base/kv/protection-rows.ts';
+import type {
+  IdleChange,
+  ProtectionRow,
+  ProtectionRows,
+} from '../../../src/base/kv/protection-rows.ts';
 import { TICKS_PER_MS, type Timestamp } from '../../../src/base/timestamp.ts';
 import { AgeMarks } from '../../replica/age-marks.ts';
 import type { ProtectionFollower } from './protection-follower.ts';
@@ -19,7 +24,7 @@ export interface MonitorPorts {
   readonly env: Env;
   readonly retentionMs: number;
   readonly follower: Pick<ProtectionFollower, 'rows' | 'stalledMs'>;
-  readonly protections: Pick<ProtectionRows, 'recordIdle'>;
+  readonly protections: Pick<ProtectionRows, 'changeIdle'>;
   readonly now: () => Timestamp;
   /** Whether this node leads the range of the protection rows. */
   readonly leadsRows: () => boolean;
@@ -35,7 +40,9 @@ export interface ProtectionStatus {
 }
 
 /** Warnings begin once a protection has been idle for this share of the retention. */
-const WARNING_SHARE = 0.5;
+const WARNING_SHARE = 3 / 4;
+/** The grace period as a share of the retention. It lets a daily backup be late although the retention is one day. */
+const GRACE_SHARE = 1 / 12;
 /**
  * The idle time is recorded at least this many times per retention. A node that has just started records it sooner,
  * after `FIRST_RECORD_MS` and then at growing intervals, so that frequent restarts cannot keep a protection alive.
@@ -50,7 +57,7 @@ const STALL_WARNING_MS = 60_000;
 
 interface Tracked {
   row: ProtectionRow;
-  /** The monotonic time at which the protection was last advanced, as far as this node can tell. */
+  /** The monotonic time at which the protection was last advanced or was lost, as far as this node can tell. */
   idleSinceMs: number;
   /** The warning that was logged last, so that it is logged only once. */
   logged: string | undefined;
@@ -76,10 +83,11 @@ export class ProtectionMonitor {
     const nowMs = this.#ports.env.clock.monotonicMs();
     this.#lag.note(nowMs, this.#ports.now());
     this.#track(nowMs);
-    const live = this.#live();
-    this.#checkDisk(live, nowMs);
-    if (this.#ports.leadsRows()) for (const each of live) this.#checkIdle(each, nowMs);
-    for (const each of this.#tracked.values()) this.#log(each, nowMs);
+    this.#checkDisk(this.#live(), nowMs);
+    for (const each of this.#tracked.values()) {
+      if (this.#ports.leadsRows()) this.#checkIdle(each, nowMs);
+      this.#log(each, nowMs);
+    }
   }
 
   stop(): void {
@@ -87,12 +95,12 @@ export class ProtectionMonitor {
   }
 
   status(): ProtectionStatus {
-    const { env, follower, now, retentionMs } = this.#ports;
+    const { env, follower, now } = this.#ports;
     const nowMs = env.clock.monotonicMs();
     const live = this.#live();
     const warnings = [...this.#tracked.values()].flatMap((each) => {
       const problem = this.#problemOf(each, nowMs);
-      return problem === undefined ? [] : `the protection "${each.row.owner}" ${problem}`;
+      return problem === undefined ? [] : `the history kept for "${each.row.owner}" ${problem}`;
     });
     if (follower.stalledMs >= STALL_WARNING_MS) {
       warnings.push(
@@ -107,9 +115,14 @@ export class ProtectionMonitor {
     if (oldest !== undefined) {
       const idleSinceMs = live.reduce((ms, each) => Math.min(ms, each.idleSinceMs), nowMs);
       counters['protectionAgeMs'] = Math.max(0, Math.round((now() - oldest.row.ts) / TICKS_PER_MS));
-      counters['protectionLeftMs'] = Math.max(0, Math.round(idleSinceMs + retentionMs - nowMs));
+      counters['protectionLeftMs'] = Math.max(0, Math.round(idleSinceMs + this.#expiryMs - nowMs));
     }
     return { warnings, counters };
+  }
+
+  /** The idle time at which a protection is lost. */
+  get #expiryMs(): number {
+    return this.#ports.retentionMs * (1 + GRACE_SHARE);
   }
 
   /** Returns the live protections, oldest first. */
@@ -134,8 +147,9 @@ export class ProtectionMonitor {
     const idleMs = nowMs - idleSinceMs;
     const whileYoungMs = Math.max(FIRST_RECORD_MS, (nowMs - this.#startedMs) / 2);
     const stepMs = Math.min(whileYoungMs, Math.max(FIRST_RECORD_MS, retentionMs / RECORDS_MIN));
-    if (idleMs >= retentionMs) this.#write(row, idleMs, 'expired');
-    else if (idleMs - row.idleMs >= stepMs) this.#write(row, idleMs, undefined);
+    if (row.lost !== undefined && idleMs >= retentionMs) this.#write(row, { kind: 'remove' });
+    else if (idleMs >= this.#expiryMs) this.#write(row, { kind: 'lose', reason: 'expired' });
+    else if (idleMs - row.idleMs >= stepMs) this.#write(row, { kind: 'record', idleMs });
   }
 
   #checkDisk([oldest]: readonly Tracked[], nowMs: number): void {
@@ -149,20 +163,20 @@ export class ProtectionMonitor {
       this.#threatened = undefined;
       return;
     }
-    const { row, idleSinceMs } = oldest;
+    const { row } = oldest;
     if (this.#threatened?.owner !== row.owner)
       this.#threatened = { owner: row.owner, sinceMs: nowMs };
     if (nowMs - this.#threatened.sinceMs < DISK_GRACE_MS) return;
-    this.#write(row, nowMs - idleSinceMs, 'disk_full');
+    this.#write(row, { kind: 'lose', reason: 'disk_full' });
   }
 
   /** Starts one write at a time. If it fails or is skipped, a later `poll` finds it due again. */
-  #write(row: ProtectionRow, idleMs: number, lost: ProtectionRow['lost']): void {
+  #write(row: ProtectionRow, change: IdleChange): void {
     if (this.#isWriting) return;
     const { protections, onFatal } = this.#ports;
     this.#isWriting = true;
     protections
-      .recordIdle(row, { idleMs, lost }, this.#stopping.signal)
+      .changeIdle(row, change, this.#stopping.signal)
       .finally(() => (this.#isWriting = false))
       .catch((error: unknown) => {
         if (!(error instanceof KvError)) onFatal(error);
@@ -172,21 +186,25 @@ export class ProtectionMonitor {
   #log(tracked: Tracked, nowMs: number): void {
     const problem = this.#problemOf(tracked, nowMs);
     if (problem !== undefined && problem !== tracked.logged) {
-      this.#ports.env.log.warn({ owner: tracked.row.owner }, `protection: ${problem}`);
+      this.#ports.env.log.warn({ owner: tracked.row.owner }, `protection: its history ${problem}`);
     }
     tracked.logged = problem;
   }
 
-  /** Returns what is wrong with a protection and what to do, as the predicate of a sentence. */
+  /** Returns what is wrong with a protection's history and what to do, as the predicate of a sentence. */
   #problemOf({ row, idleSinceMs }: Tracked, nowMs: number): string | undefined {
-    const remedy = 'its history may be gone, so restart or cancel the job that owns it';
-    if (row.lost === 'expired')
-      return `was lost, because it was idle for --feed-retention: ${remedy}`;
-    if (row.lost === 'disk_full') return `was lost, because a disk was nearly full: ${remedy}`;
+    const remedy =
+      'the next backup to that location will be a full one, so take it now, or run CANCEL BACKUP for the location if no backup will follow';
+    if (row.lost === 'expired') return `has expired after --feed-retention: ${remedy}`;
+    if (row.lost === 'disk_full') return `was given up, because a disk was nearly full: ${remedy}`;
     if (this.#threatened?.owner === row.owner) {
-      return 'is about to be lost, because it keeps old row versions on a nearly full disk: free some disk space';
+      return 'is about to be given up, because it is on a nearly full disk: free some disk space';
     }
-    if (nowMs - idleSinceMs < this.#ports.retentionMs * WARNING_SHARE) return undefined;
-    return 'has been idle for half of --feed-retention, and will be lost at its end: run or cancel the job that owns it';
+    // An owner that has come back this late before, such as a nightly backup, is not late until the grace period.
+    const { retentionMs } = this.#ports;
+    const earlyMs = retentionMs * WARNING_SHARE;
+    if (nowMs - idleSinceMs < (row.longestIdleMs >= earlyMs ? retentionMs : earlyMs))
+      return undefined;
+    return 'will expire soon (--feed-retention): take the next backup to that location, or run CANCEL BACKUP for the location if no incremental backup will follow';
   }
 }

@@ -107,7 +107,7 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
    * them.
    */
   readonly historyMs: number;
-  /** A protection from garbage collection is lost when its owner has not advanced it for this long. */
+  /** A protection from garbage collection is lost when its owner has not advanced it for this long, plus a twelfth. */
   readonly feedRetentionMs: number;
   /** A range quiesces after this long without a new log entry (LEASE-6). */
   readonly quietAfterMs: number;

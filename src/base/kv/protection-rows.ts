@@ -15,16 +15,23 @@ import type { Protection, Protections } from './protections.ts';
 export const PROTECTIONS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}protections/` as Key);
 
 export interface ProtectionRow extends Protection {
-  /** The snapshot of the owner's last `protect` or `advance`. It identifies the period that `idleMs` counts. */
+  /** The snapshot of the creation, the last `advance` or the loss. It identifies the period that `idleMs` counts. */
   readonly renewedAt: Timestamp;
-  /** How much time the nodes have recorded since that renewal. It preserves their count across restarts. */
+  /** How much time the nodes have recorded in that period. It preserves their count across restarts. */
   readonly idleMs: number;
+  /** The highest `idleMs` after which the owner has advanced the protection. */
+  readonly longestIdleMs: number;
 }
 
 export interface ProtectionsAt {
   readonly ts: Timestamp;
   readonly rows: readonly ProtectionRow[];
 }
+
+export type IdleChange =
+  | { readonly kind: 'record'; readonly idleMs: number }
+  | { readonly kind: 'lose'; readonly reason: NonNullable<Protection['lost']> }
+  | { readonly kind: 'remove' };
 
 /** Returns the row to store, null to delete it, or the given row to leave it unchanged. */
 type RowUpdate = (
@@ -37,16 +44,26 @@ const TRIES_MAX = 20;
 
 export function decodeProtection({ key, value }: KvRow): ProtectionRow {
   const stored = JSON.parse(asBuffer(value).toString()) as Omit<ProtectionRow, 'owner'>;
-  const { ts, lost, renewedAt, idleMs } = stored;
-  return { owner: protectionOwnerOf(key), ts, lost, renewedAt, idleMs };
+  const { ts, lost, renewedAt, idleMs, longestIdleMs } = stored;
+  return { owner: protectionOwnerOf(key), ts, lost, renewedAt, idleMs, longestIdleMs };
 }
 
 export function protectionOwnerOf(key: Key): string {
   return Buffer.from(key.slice(PROTECTIONS_SPAN.start.length, -1), 'latin1').toString();
 }
 
-function encodeProtection({ ts, lost, renewedAt, idleMs }: ProtectionRow): Uint8Array {
-  return Buffer.from(JSON.stringify({ ts, lost, renewedAt, idleMs }));
+function encodeProtection({
+  ts,
+  lost,
+  renewedAt,
+  idleMs,
+  longestIdleMs,
+}: ProtectionRow): Uint8Array {
+  return Buffer.from(JSON.stringify({ ts, lost, renewedAt, idleMs, longestIdleMs }));
+}
+
+function isUnchanged(row: ProtectionRow | undefined, seen: ProtectionRow): boolean {
+  return row?.renewedAt === seen.renewedAt && row.idleMs === seen.idleMs;
 }
 
 function isLive(row: ProtectionRow | undefined): row is ProtectionRow & { lost: undefined } {
@@ -72,7 +89,16 @@ export class ProtectionRows implements Protections {
       );
     }
     const { ts } = await this.#update(owner, signal, (row, snapshot) =>
-      isLive(row) ? row : { owner, ts: snapshot, lost: undefined, renewedAt: snapshot, idleMs: 0 },
+      isLive(row)
+        ? row
+        : {
+            owner,
+            ts: snapshot,
+            lost: undefined,
+            renewedAt: snapshot,
+            idleMs: 0,
+            longestIdleMs: 0,
+          },
     );
     return ts;
   }
@@ -82,7 +108,8 @@ export class ProtectionRows implements Protections {
       if (!isLive(row)) return row;
       // A timestamp in the future would not cover what a later `protect` returns.
       const advanced = maxTimestamp(row.ts, minTimestamp(ts, snapshot));
-      return { ...row, ts: advanced, renewedAt: snapshot, idleMs: 0 };
+      const longestIdleMs = Math.max(row.longestIdleMs, row.idleMs);
+      return { ...row, ts: advanced, renewedAt: snapshot, idleMs: 0, longestIdleMs };
     });
     return isLive(before);
   }
@@ -112,18 +139,20 @@ export class ProtectionRows implements Protections {
   }
 
   /**
-   * Records the idle time of a protection, and its loss if `lost` is set. Changes nothing if the row has changed
-   * since `seen`, for example because the owner has advanced it.
+   * Applies a node's decision about an idle protection. Changes nothing if the row has changed since `seen`, for
+   * example because the owner has advanced it.
    */
-  async recordIdle(
-    seen: ProtectionRow,
-    { idleMs, lost }: Pick<ProtectionRow, 'idleMs' | 'lost'>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    await this.#update(seen.owner, signal, (row) => {
-      if (!isLive(row) || row.renewedAt !== seen.renewedAt || row.idleMs !== seen.idleMs)
-        return row;
-      return { ...row, idleMs: Math.floor(idleMs), lost };
+  async changeIdle(seen: ProtectionRow, change: IdleChange, signal: AbortSignal): Promise<void> {
+    await this.#update(seen.owner, signal, (row, snapshot) => {
+      if (!isUnchanged(row, seen)) return row;
+      switch (change.kind) {
+        case 'record':
+          return { ...seen, idleMs: Math.floor(change.idleMs) };
+        case 'lose':
+          return { ...seen, lost: change.reason, renewedAt: snapshot, idleMs: 0 };
+        case 'remove':
+          return null;
+      }
     });
   }
 

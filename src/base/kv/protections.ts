@@ -2,8 +2,9 @@
  * Protections from garbage collection. While a protection is live, no range raises its GC threshold above the
  * protected timestamp (FEED-6), so snapshots at that timestamp and feeds after it keep working.
  *
- * A protection is bounded. It is lost when it has not been advanced for `--feed-retention`, or when a disk is nearly
- * full. A reader that needs the collected versions then gets `too_old`, and never a gap.
+ * A protection is bounded. It is lost when it has not been advanced for `--feed-retention` plus a twelfth, or when a
+ * disk is nearly full. A reader that needs the collected versions then gets `too_old`, and never a gap. A lost
+ * protection is listed for one more `--feed-retention`.
  */
 import type { Timestamp } from '../timestamp.ts';
 
