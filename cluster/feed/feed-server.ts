@@ -190,6 +190,11 @@ export class FeedServer {
     for (const part of parts.toSorted((a, b) => a.after - b.after)) {
       const { start, end, after, resolved } = part;
       if (!isIntact(part)) continue;
+      // The absence of versions proves nothing below the GC threshold. A Raft snapshot may have come without them.
+      if (mayHaveChanges(part) && isTooOld(part)) {
+        sections.push(tooOld(part));
+        continue;
+      }
       const inMemory = mayHaveChanges(part) && this.#ports.mvcc.hasChangesInMemory(part, after);
       if (inMemory === false) {
         sections.push({ start, end, resolved });
@@ -224,12 +229,10 @@ export class FeedServer {
   async #page(part: Part, wantsOld: boolean, limitBytes: number): Promise<FeedSection | undefined> {
     const { start, end, after, resolved: upTo } = part;
     const { state } = part.group;
-    const tooOld = (): FeedSection => ({ start, end, resolved: after, threshold: state.threshold });
-    if (after < state.threshold) return tooOld();
     const query = { span: { start, end }, after, upTo, wantsOld, limitBytes };
     const page = await this.#ports.mvcc.changes(query);
     if (!isIntact(part)) return undefined;
-    if (after < state.threshold) return tooOld();
+    if (isTooOld(part)) return tooOld(part);
     const out = new ByteWriter();
     for (const change of page.changes) {
       const { key } = change;
@@ -242,6 +245,14 @@ export class FeedServer {
 
 function mayHaveChanges({ group, after, resolved }: Part): boolean {
   return resolved > after && group.state.lastWriteTs > after;
+}
+
+function isTooOld({ group, after }: Part): boolean {
+  return after < group.state.threshold;
+}
+
+function tooOld({ start, end, group, after }: Part): FeedSection {
+  return { start, end, resolved: after, threshold: group.state.threshold };
 }
 
 /** Whether the replica still has the data for which the part's timestamp was determined. */

@@ -8,6 +8,7 @@ import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { Setting } from './setting.ts';
 
@@ -89,6 +90,17 @@ describe('a protection', () => {
     expect(Math.max(...thresholds())).toBe(second);
     await expect(sizeAt(first)).rejects.toMatchObject({ code: 'too_old' });
     expect(await advance('unknown')).toBe(false);
+  });
+
+  it('is needed by a feed that is behind the GC threshold, even if no change to its span is left', async () => {
+    const { world, node, sql } = await start({}, 1);
+    const after = node().kv.now();
+    const unwritten = { start: '\x10\xfe' as Key, end: TABLES_SPAN.end };
+    await sql('UPDATE t SET n = 1');
+    await world.run(8000);
+    await sql('VACUUM');
+    const feed = node().kv.feed({ spans: [unwritten], after, signal });
+    await expect(world.settle(feed.next())).rejects.toMatchObject({ code: 'too_old' });
   });
 
   it('binds a leader that has not seen the cluster version rise, which still collects garbage', async () => {
