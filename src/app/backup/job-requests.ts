@@ -130,7 +130,7 @@ export class JobRequests {
         const { chain, newest } = row ?? {};
         const first = {
           state: 'active',
-          heartbeat: 0,
+          heartbeat: TS_ZERO,
           wantedTs: now,
           pending: { previous },
         } as const;

@@ -52,8 +52,8 @@ export interface Job extends BackupRequest {
   readonly state: 'active' | 'done' | 'failed';
   /** A new token for each claim of the job fences the earlier runners. */
   readonly runner?: { readonly nodeId: NodeId; readonly token: string } | undefined;
-  /** The runner increments it to show that it is alive. */
-  readonly heartbeat: number;
+  /** The runner sets it to the current time to show that it is alive. It is 0 until the job is first claimed. */
+  readonly heartbeat: Timestamp;
   /** A statement is waiting until this time can be restored, or until a full backup at or after this time exists. */
   readonly wantedTs: Timestamp;
   readonly wantedFullTs?: Timestamp | undefined;

@@ -17,7 +17,8 @@ import { applyRetention } from '../../../storage/backup/retention.ts';
 import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { writeFull } from '../../../storage/backup/writers.ts';
 import { BackupError } from '../../base/kv/backups.ts';
-import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import type { Key } from '../../base/span.ts';
+import { CATALOG_SPAN, TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
 import { sizeOfPart } from '../../base/packed-rows.ts';
@@ -33,6 +34,9 @@ import type { Job, JobChain, JobError, JobRows, Written } from './job-rows.ts';
 
 /** A full backup that makes progress renews its protection at this interval. */
 const RENEW_MS = 5000;
+/** The size of a full backup is estimated again whenever its progress has grown by this factor and this many bytes. */
+const ESTIMATE_GROWTH = 1.25;
+const CALIBRATION_BYTES = 8 << 20;
 
 /** The job cannot add to its chain any more. The message says why. */
 class ChainEnded extends Error {
@@ -223,19 +227,32 @@ export class JobRun {
   async *#measured(parts: AsyncIterable<PackedPart>): AsyncGenerator<PackedPart> {
     const { progress, host } = this;
     const { clock } = host.env;
-    void host.kv.sizeOf(TABLES_SPAN).then(
-      (bytes) => (progress.totalBytes = Math.round(bytes)),
-      () => undefined,
-    );
     let renewedMs = clock.monotonicMs();
+    let estimateAtBytes = 0;
     for await (const part of parts) {
       progress.doneBytes += sizeOfPart(part);
+      if (progress.doneBytes >= estimateAtBytes) {
+        estimateAtBytes = progress.doneBytes * ESTIMATE_GROWTH + CALIBRATION_BYTES;
+        this.#estimateTotal(part.rows.key(part.to - 1)).catch(() => undefined);
+      }
       yield part;
       if (clock.monotonicMs() - renewedMs < RENEW_MS) continue;
       renewedMs = clock.monotonicMs();
       // The scan reports it if a lost protection matters.
       await this.advance(TS_ZERO).catch(() => undefined);
     }
+  }
+
+  /** The stored size counts old versions and overhead, so it is scaled by what the keys below `reached` have yielded. */
+  async #estimateTotal(reached: Key): Promise<void> {
+    const { progress, host } = this;
+    const { doneBytes } = progress;
+    const [behind, ahead] = await Promise.all([
+      host.kv.sizeOf({ start: CATALOG_SPAN.start, end: reached }),
+      host.kv.sizeOf({ start: reached, end: TABLES_SPAN.end }),
+    ]);
+    const ratio = doneBytes >= CALIBRATION_BYTES && behind > 0 ? doneBytes / behind : 1;
+    if (this.isTakingFull) progress.totalBytes = Math.round(doneBytes + ahead * ratio);
   }
 
   /**

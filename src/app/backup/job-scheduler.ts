@@ -1,14 +1,15 @@
 /**
  * Decides which jobs this node runs. While a job is active, every node reads the job rows once a second. The runner
- * increments a heartbeat in the row, and a node that sees it stand still claims the job, if it can see the location and
+ * advances a heartbeat in the row, and a node that sees it stand still claims the job, if it can see the location and
  * has the key. Without active jobs, a node does nothing until another one announces a change.
  */
 import { randomName } from '../../../storage/backup/archive.ts';
 import { jobMarkerName } from '../../../storage/backup/names.ts';
 import type { Timer } from '../../base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO, addMs } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp, addMs } from '../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
 import { Wakeup, archiveAt, messageOf, protectionOwner, sleep } from './backup-host.ts';
 import { runContinuous } from './continuous-job.ts';
@@ -19,6 +20,8 @@ import type { Activity } from './questions.ts';
 import { BACKUP_QUESTIONS } from './questions.ts';
 
 const TICK_MS = 1000;
+/** The interval instead of `TICK_MS` while the node of a runner is down. */
+const URGENT_TICK_MS = 200;
 /** A job is taken over when its heartbeat has stood still this long and its node is down. */
 const DOWN_MS = 1500;
 /** A job is taken over after this much silence even if its node seems to be up. */
@@ -141,22 +144,22 @@ export class JobScheduler {
 
   async #runTicks(): Promise<void> {
     this.#timer?.cancel();
-    let isWatching: boolean;
+    let pauseMs: number | undefined;
     do {
       this.#tick = 'running';
-      isWatching = await this.#lookAtJobs().catch(() => true);
+      pauseMs = await this.#lookAtJobs().catch(() => TICK_MS);
     } while (this.#isTickRequested());
     this.#tick = 'idle';
-    if (isWatching && !this.#abort.signal.aborted)
-      this.#timer = this.#host.env.scheduler.after(TICK_MS, () => this.refresh());
+    if (pauseMs !== undefined && !this.#abort.signal.aborted)
+      this.#timer = this.#host.env.scheduler.after(pauseMs, () => this.refresh());
   }
 
   #isTickRequested(): boolean {
     return this.#tick === 'again' && !this.#abort.signal.aborted;
   }
 
-  /** Returns whether there is anything to watch. */
-  async #lookAtJobs(): Promise<boolean> {
+  /** Returns the time until the next look, or undefined if there is nothing to watch. */
+  async #lookAtJobs(): Promise<number | undefined> {
     const { env, kv } = this.#host;
     const { jobs } = await this.#rows.list(this.#abort.signal);
     this.onRead?.(jobs);
@@ -182,16 +185,29 @@ export class JobScheduler {
     }
     const hasWork = this.#running.size + this.restores.size > 0;
     if (hasWork && nowMs - this.#announcedMs >= ANNOUNCE_MS) void this.announce();
-    if (hasWork || active.length > 0) this.#noteBusy();
-    return hasWork || active.length > 0;
+    if (!hasWork && active.length === 0) return undefined;
+    this.#noteBusy();
+    const isUrgent = active.some(
+      ({ runner }) => runner !== undefined && !this.#isUp(runner.nodeId),
+    );
+    return isUrgent ? URGENT_TICK_MS : TICK_MS;
   }
 
-  #isVacant({ location, runner }: Job, silentMs: number): boolean {
+  #isVacant({ location, runner, heartbeat }: Job, silentMs: number): boolean {
     const { kv } = this.#host;
     if (this.#running.has(location)) return false;
     if (runner === undefined || runner.nodeId === kv.nodeId) return true;
-    const isUp = kv.nodes().some((node) => node.nodeId === runner.nodeId && node.isUp);
-    return silentMs >= (isUp ? SILENT_MS : DOWN_MS);
+    if (this.#isUp(runner.nodeId)) return silentMs >= SILENT_MS;
+    // The timestamp also counts the time in which this node could not read the row, as during an election.
+    return silentMs >= DOWN_MS || addMs(heartbeat, DOWN_MS) <= kv.now();
+  }
+
+  #isUp(id: NodeId): boolean {
+    return this.#host.kv.nodes().some(({ nodeId, isUp }) => nodeId === id && isUp);
+  }
+
+  #nextHeartbeat({ heartbeat }: Job): Timestamp {
+    return maxTimestamp((heartbeat + 1) as Timestamp, this.#host.kv.now());
   }
 
   /** Lets this node try a job at once, although it has failed to run an earlier one at the location. */
@@ -215,7 +231,7 @@ export class JobScheduler {
       const job = await this.#rows.update(location, signal, (row) => {
         const isSame = row?.id === seen.id && row.runner?.token === seen.runner?.token;
         if (!isSame || row.state !== 'active' || row.heartbeat !== seen.heartbeat) return row;
-        return { ...row, runner, heartbeat: row.heartbeat + 1 };
+        return { ...row, runner, heartbeat: this.#nextHeartbeat(row) };
       });
       if (job?.runner?.token !== runner.token || signal.aborted) return;
       this.#unable.delete(location);
@@ -271,7 +287,7 @@ export class JobScheduler {
     while (!run.signal.aborted) {
       await sleep(this.#host.env, TICK_MS, run.signal).catch(ignore);
       if (run.job.state !== 'active') return;
-      await run.update((job) => ({ ...job, heartbeat: job.heartbeat + 1 })).catch(ignore);
+      await run.update((job) => ({ ...job, heartbeat: this.#nextHeartbeat(job) })).catch(ignore);
     }
   }
 
