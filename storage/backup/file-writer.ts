@@ -7,6 +7,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { keyAfter, prefixEnd } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -148,10 +149,12 @@ export class FileWriter {
     // The write may have taken effect although it failed or found the name taken.
     const found = await store.read(name, { offset: 0, length: bytes.length + 1 }, signal);
     if (found?.equals(bytes) === true) {
+      reached('backup: an ambiguous manifest write had taken effect');
       // A failed write may be visible without being durable. A repeated one that finds the name has made it so.
       if (failure !== undefined) await store.create(name, [bytes], signal);
       return;
     }
+    if (found !== undefined) reached('backup: two writers collided on a manifest');
     const isRefused = failure !== undefined && failure.code !== 'store_unavailable';
     this.#mayBeCommitted = found === undefined && !isRefused;
     throw failure ?? new ManifestTaken(this.#archive, name);

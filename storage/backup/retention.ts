@@ -5,6 +5,7 @@
  * chain from readers. Then its manifests are removed, then its data, and an interrupted run is completed by the next.
  */
 import { BackupError } from '../../src/base/kv/backups.ts';
+import { reached } from '../../src/base/sim-hooks/probe.ts';
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, addMs } from '../../src/base/timestamp.ts';
@@ -224,6 +225,7 @@ async function removeOrphans(archive: Archive, orphans: readonly Orphan[]): Prom
     doomed.add(`${manifest} ${attempt}`);
   }
   if (doomed.size === 0) return;
+  reached('backup: orphaned files were removed');
   await removeAll(archive, DATA, (name) => {
     const file = parseDataName(name);
     return file !== undefined && doomed.has(`${file.manifest} ${file.attempt}`);

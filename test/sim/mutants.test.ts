@@ -43,6 +43,13 @@ const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
 /** Five nodes, so that a range's replicas can move and can differ from the acceptors. The feeds bring their own writer. */
 const MOVING = { workloads: [], nodes: 5, reshapes: ['move'] } as const;
 const ATTACKS: readonly Attack[] = [
+  {
+    rule: 'BACKUP-1',
+    workloads: [],
+    faults: [],
+    settings: { retentionMs: 1000, historyMs: 1000 },
+    seed: 1,
+  },
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 40 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   { rule: 'CLOCK-5', workloads: ['many-readers'], faults: ['suspend and isolate'], seed: 17 },
@@ -173,6 +180,7 @@ async function find({
       nodes,
       settings,
       hasFeeds: rule.startsWith('FEED'),
+      hasBackups: rule.startsWith('BACKUP'),
     };
     const { failure } = await withBroken(rule, () => simulate(options));
     if (failure !== undefined) return at;

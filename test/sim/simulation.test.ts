@@ -107,6 +107,23 @@ describe('the simulator', () => {
     expect([...missed]).toEqual([]);
   });
 
+  it('finds no violation in backups, with takeovers, expiry and all kinds of restores', async () => {
+    const missed = new Set(PROBES.filter((probe) => /^backup: (a job|old|restored)/.test(probe)));
+    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+      const { failure, story, reached } = await simulate({
+        seed,
+        minutes: 0.3,
+        thinkMs: DRAWN_THINK_MS,
+        workloads: [],
+        faults: ['crash', 'split', 'pause'],
+        hasBackups: true,
+      });
+      expect(failure, story.join('\n')).toBeUndefined();
+      for (const probe of reached) missed.delete(probe);
+    }
+    expect([...missed]).toEqual([]);
+  });
+
   it('reaches the case where commits overtake each other in the lock queues of several rows', async () => {
     const { failure, story, reached } = await simulate({
       seed: 1,

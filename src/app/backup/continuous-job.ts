@@ -9,6 +9,7 @@ import { ManifestTaken } from '../../../storage/backup/file-writer.ts';
 import { removeUnestablished } from '../../../storage/backup/retention.ts';
 import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { must } from '../../base/assert.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
 import { sleep } from './backup-host.ts';
@@ -52,6 +53,7 @@ export async function runContinuous(run: JobRun): Promise<never> {
 async function restart(run: JobRun, reason: string): Promise<Omit<JobChain, 'lastFull'>> {
   const { chain, location } = run.job;
   if (chain !== undefined) {
+    reached('backup: a continuous backup began a new chain');
     run.host.env.log.warn({ location, reason }, 'backup: starting a new chain with a full backup');
     await run.update((job) => ({ ...job, chain: undefined, restart: reason }));
   }

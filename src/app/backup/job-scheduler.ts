@@ -8,6 +8,7 @@ import { jobMarkerName } from '../../../storage/backup/names.ts';
 import type { Timer } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { BackupError } from '../../base/kv/backups.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp, addMs } from '../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
@@ -265,6 +266,7 @@ export class JobScheduler {
   async #execute(run: JobRun, isTakeover: boolean): Promise<void> {
     const { location, kind } = run.job;
     this.#host.env.log.info({ location, kind }, 'backup: running a job');
+    if (isTakeover) reached('backup: a job was taken over');
     void this.#sendHeartbeats(run);
     try {
       await (kind === 'continuous' ? runContinuous(run) : runOneOff(run, isTakeover));

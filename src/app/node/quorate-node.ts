@@ -264,7 +264,9 @@ export class QuorateNode {
     this.#applyMembership(membership);
     this.membership.onChange((changed) => this.#applyMembership(changed));
     const backupHost = { kv: this.kv, env, clusterId: config.clusterId, scratch: ports.scratch };
-    this.backups = ports.backup && new BackupService({ ...backupHost, ports: ports.backup });
+    this.backups =
+      ports.backup &&
+      new BackupService({ ...backupHost, ports: ports.backup, sizes: ports.backupSizes });
     this.#sessions = ports.makeSessions(this.kv, () => this.isReady, this.backups);
     this.#sql = new SqlServer(env, withDefaults(this.#sessions, limitsOf(config.settings)), {
       listen: listenAddressesOf(config),

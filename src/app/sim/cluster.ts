@@ -3,6 +3,7 @@
  * code, on disks that crash and a network that fails.
  */
 import type { DiskSpace } from '../../../cluster/placement/disk-space.ts';
+import type { BackupSizes } from '../../../storage/backup/archive.ts';
 import { QuorateNode } from '../node/quorate-node.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { Admission } from '../node/node-ports.ts';
@@ -65,6 +66,8 @@ export interface Machine {
   /** When the machine's last process exited, by its own monotonic clock. */
   aloneSinceMs: number;
   node: QuorateNode | undefined;
+  /** The scratch files of the last process. */
+  scratch?: MemoryScratch | undefined;
   sessions: SqlSessionFactory | undefined;
 }
 
@@ -86,6 +89,7 @@ export interface ClusterOptions {
   readonly hasScratch?: boolean;
   /** The backup stores, if they are shared with another cluster. */
   readonly stores?: MemoryStores;
+  readonly backupSizes?: BackupSizes | undefined;
 }
 
 export class EmbeddedCluster {
@@ -235,6 +239,7 @@ export class EmbeddedCluster {
     };
     const scratch =
       this.#options.hasScratch === true ? { scratch: new MemoryScratch(storageTime) } : {};
+    machine.scratch = scratch.scratch;
     const opening = QuorateNode.open(config, {
       env: process.env,
       network: guarded(this.net.network(machine.id), process),
@@ -246,6 +251,7 @@ export class EmbeddedCluster {
       engine: new TimedEngine(machine.engine, storageTime),
       ...scratch,
       backup: this.stores.ports(process.env.scheduler),
+      backupSizes: this.#options.backupSizes,
       usage: () => ({ ...NO_USAGE, disk: machine.diskSpace ?? NO_USAGE.disk }),
       makeSessions: (kv, _isReady, backups) => {
         machine.sessions = new SqlSessionFactory(kv, process.env, {

@@ -48,6 +48,12 @@ export class MemoryStores {
   fault: (call: StoreCall) => StoreFault | Promise<StoreFault | undefined> | undefined = () =>
     undefined;
 
+  get sizeBytes(): number {
+    let total = 0;
+    for (const { length } of this.objects.values()) total += length;
+    return total;
+  }
+
   /** Returns the ports of one process. Without a scheduler, calls take no time and cannot stall for a duration. */
   ports(scheduler?: Scheduler): BackupPorts {
     return {
@@ -84,7 +90,7 @@ class MemoryStore implements ObjectStore {
     return this.#call({ kind: 'create', path }, signal, () => {
       const { objects, capacityBytes } = this.#stores;
       if (objects.has(path)) return false;
-      if (capacityBytes < Infinity && totalBytes(objects) + content.length > capacityBytes) {
+      if (capacityBytes < Infinity && this.#stores.sizeBytes + content.length > capacityBytes) {
         const message = `could not create "${path}": the store is full`;
         throw new BackupError('store_full', message, 'Free some space.');
       }
@@ -145,10 +151,4 @@ class MemoryStore implements ObjectStore {
     if (fault === 'lost_reply') throw failure('store_unavailable');
     return result;
   }
-}
-
-function totalBytes(objects: ReadonlyMap<string, Buffer>): number {
-  let total = 0;
-  for (const { length } of objects.values()) total += length;
-  return total;
 }

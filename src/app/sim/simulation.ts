@@ -32,6 +32,8 @@ import { Recorder } from './recorder.ts';
 import type { Reshape } from './reshaper.ts';
 import { RESHAPES, AGGRESSIVE_PLACEMENT } from './reshaper.ts';
 import type { BulkSizes } from '../../base/bulk-sizes.ts';
+import { BackupChecker, drawBackups } from './backups/backup-checker.ts';
+import { CommitLog } from './feeds/commit-log.ts';
 import { FeedChecker, drawFeeds } from './feeds/feed-checker.ts';
 import type { SmallBulk } from './small-bulk.ts';
 import { drawSmallBulk, fewRowLocks, withBulkSizes } from './small-bulk.ts';
@@ -58,6 +60,8 @@ export interface SimulationOptions {
   readonly rowLocks?: number | undefined;
   /** Whether feeds run beside the workloads. By default they do in some of the runs with random workloads. */
   readonly hasFeeds?: boolean | undefined;
+  /** Whether backups and restores run beside the workloads, with the same default. */
+  readonly hasBackups?: boolean | undefined;
   /** Duration of the fault injection phase, in virtual minutes. */
   readonly minutes: number;
   /** Called with each line of the fault log as it is written. */
@@ -167,6 +171,7 @@ class Simulation {
   readonly #injector: FaultInjector;
   readonly #checker: ReplicaChecker;
   readonly #feeds: FeedChecker | undefined;
+  readonly #backups: BackupChecker | undefined;
   readonly #history: Recorder;
   readonly #settings: Partial<NodeSettings>;
   /**
@@ -201,12 +206,13 @@ class Simulation {
     const rateErrorMax = reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
     const ownRandom = seededRandom(options.seed + 2);
     const { kinds, reshapes } = drawFaults(options, random, ownRandom);
-    this.#workloads = options.workloads ?? drawWorkloads(random, options.seed);
+    const workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
-    this.#bulk = this.#workloads.some(({ isBulk }) => isBulk)
+    this.#bulk = workloads.some(({ isBulk }) => isBulk)
       ? drawSmallBulk(random, options.seed)
       : undefined;
     const feeds = drawFeeds(options, this.#bulk !== undefined);
+    const backups = drawBackups(options, this.#bulk !== undefined);
     this.#sizes = { ...this.#bulk?.sizes, ...feeds?.sizes, ...drawRowLocks(options) };
     this.#horizonMs = kinds.includes('short outcome horizon')
       ? pick(ownRandom, SHORT_HORIZONS_MS)
@@ -216,24 +222,31 @@ class Simulation {
       ...drawn,
       ...placement,
       ...feeds?.settings,
+      ...backups?.settings,
       ...this.#bulk?.settings,
       ...options.settings,
     };
     this.#settings = settings;
     this.#toleratedSqlStates = settings.retentionMs === undefined ? [] : ['72000'];
-    const hasScratch = this.#bulk !== undefined || feeds !== undefined;
+    const hasScratch = this.#bulk !== undefined || feeds !== undefined || backups !== undefined;
     this.#cluster = new EmbeddedCluster(this.#world, {
       size,
       settings,
       skewMaxMs,
       rateErrorMax,
       hasScratch,
+      backupSizes: backups?.sizes,
     });
     this.#history = new Recorder(this.#world);
     const watcher = options.watcher?.(this.#cluster);
     this.#watcher = watcher;
     this.#history.onTransaction = watcher?.onTransaction.bind(watcher);
-    this.#feeds = feeds && new FeedChecker(this.#cluster, (error) => this.#fail(error));
+    const log = new CommitLog();
+    if (feeds || backups) this.#cluster.onStart = (node) => log.watch(node);
+    const fail = (error: unknown): void => this.#fail(error);
+    this.#feeds = feeds && new FeedChecker(this.#cluster, log, fail);
+    this.#backups = backups && new BackupChecker(this.#cluster, log, fail);
+    this.#workloads = [...workloads, ...(this.#backups?.workloads ?? [])];
     this.#checker = new ReplicaChecker(this.#cluster);
     this.#injector = new FaultInjector(this.#world, this.#cluster, {
       kinds,
@@ -243,7 +256,7 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...this.#sizes, horizonMs: this.#horizonMs })}; ` +
+      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...this.#sizes, backupSizes: backups?.sizes, horizonMs: this.#horizonMs })}; ` +
       `think time up to ${this.#thinkMs} ms; clock skew up to ${skewMaxMs} ms, clock rate error up to ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
@@ -303,6 +316,7 @@ class Simulation {
       client.close();
     }
     await this.#feeds?.start();
+    this.#backups?.start(this.#feeds === undefined);
     if (this.#horizonMs !== undefined) shortenOutcomeHorizon(this.#cluster, this.#horizonMs);
     const raftChecker = new RaftChecker(this.#cluster);
     const { maxClockAheadMs = DEFAULT_SETTINGS.maxClockAheadMs } = this.#settings;
@@ -311,6 +325,7 @@ class Simulation {
     this.#observePeriodically(RAFT_EVERY_MS, () => clockChecker.observe());
     this.#observePeriodically(REPLICAS_EVERY_MS, () => this.#checker.observe());
     if (this.#feeds) this.#observePeriodically(REPLICAS_EVERY_MS, () => this.#feeds?.observe());
+    if (this.#backups) this.#observePeriodically(REPLICAS_EVERY_MS, () => this.#backups?.observe());
     for (const workload of this.#workloads) {
       for (let i = 0; i < workload.clients; i++) clients.push(this.#runClient(workload));
     }
@@ -321,6 +336,7 @@ class Simulation {
       await this.#pass(random.int(300, 3000));
       await this.#injector.next();
     }
+    this.#backups?.heal();
     await this.#injector.heal();
     await this.#pass(CALM_MS);
     this.#isOver = true;
@@ -329,9 +345,14 @@ class Simulation {
     // Stop the placement controller, so that replicas do not move while they are compared.
     for (const { node } of this.#cluster.alive()) node?.placement.stop();
     await this.#injector.flips?.readDamaged();
+    await this.#backups?.finish();
     await this.#drain();
     if (this.#feeds !== undefined) {
       await this.#feeds.finish(() => this.#hasFailed());
+      await this.#drain();
+    }
+    if (this.#backups !== undefined) {
+      await this.#backups.checkLeftovers();
       await this.#drain();
     }
     for (const workload of this.#workloads) await this.#world.settle(this.#audit(workload));

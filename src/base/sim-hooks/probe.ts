@@ -5,6 +5,16 @@
 import { probeState } from './probe-state.ts';
 
 export const PROBES = [
+  'backup: a continuous backup began a new chain',
+  'backup: a job was taken over',
+  'backup: a restore failed midway',
+  'backup: an ambiguous manifest write had taken effect',
+  'backup: old backups expired',
+  'backup: orphaned files were removed',
+  'backup: restored a cluster',
+  'backup: restored a database',
+  'backup: restored a table',
+  'backup: two writers collided on a manifest',
   'bulk: an extent block was rewritten',
   'bulk: a staged part was kept whole among memtable entries',
   'bulk: a staged part was applied row by row',

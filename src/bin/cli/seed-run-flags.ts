@@ -23,6 +23,11 @@ export const SEED_RUN_FLAGS = {
     description: 'Membership and range changes to make, such as `join`, `move` and `merge`.',
     shownDefault: `${FROM_SEED}, or none with --faults`,
   },
+  with: {
+    value: 'name,...|none',
+    description: 'Run `feeds`, `backups` or both beside the workloads.',
+    shownDefault: `${FROM_SEED}, or none with --workload`,
+  },
   think: {
     value: 'ms',
     description: "Maximum pause between a client's steps.",

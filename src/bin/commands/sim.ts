@@ -84,6 +84,7 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
     values.think === undefined ? undefined : numberOf('think', values.think, 1, THINK_MAX_MS);
   const faults = faultsOf(values.faults);
   const reshapes = reshapesOf(values.reshapes);
+  const extras = extrasOf(values.with);
   const rule = values.break === undefined ? undefined : oneOf('rule', values.break, RULES);
   const makeWorkloads = await workloadsOf(values.workload);
   const write = replayWriter(values);
@@ -95,7 +96,7 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
   for (let seed = from; seed <= to; seed++) {
     const options = (): SimulationOptions => {
       const workloads = makeWorkloads?.();
-      return { seed, nodes, minutes, thinkMs, faults, reshapes, workloads, onStory };
+      return { seed, nodes, minutes, thinkMs, faults, reshapes, workloads, onStory, ...extras };
     };
     const report = await withBroken(rule, () => simulate(options()));
     const hasFailed = report.failure !== undefined;
@@ -134,6 +135,13 @@ function faultsOf(text: string | undefined): Fault[] | undefined {
 function reshapesOf(text: string | undefined): Reshape[] | undefined {
   if (text === 'none') return [];
   return text?.split(',').map((name) => oneOf('reshape', name.trim(), RESHAPES));
+}
+
+function extrasOf(text: string | undefined): Pick<SimulationOptions, 'hasFeeds' | 'hasBackups'> {
+  if (text === undefined) return {};
+  const given = text === 'none' ? [] : text.split(',');
+  const names = given.map((name) => oneOf('--with value', name.trim(), ['feeds', 'backups']));
+  return { hasFeeds: names.includes('feeds'), hasBackups: names.includes('backups') };
 }
 
 function oneOf<Name extends string>(what: string, text: string, names: readonly Name[]): Name {

@@ -1,6 +1,6 @@
 /**
- * Records every write that any replica applies, as the truth against which feeds are checked. Nothing is ever garbage
- * collected here. Schema fences are left out, because they are not changes.
+ * Records every write that any replica applies, as the truth against which feeds and backups are checked. Nothing is
+ * ever garbage collected here. Schema fences are left out, because they are not changes.
  */
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
 import { must } from '../../../base/assert.ts';

@@ -11,7 +11,7 @@ import type { NodeSettings } from '../../node/config.ts';
 import type { EmbeddedCluster, Machine } from '../cluster.ts';
 import { Violation, type Workload } from '../workload.ts';
 import { seededRandom } from '../world.ts';
-import { CommitLog } from './commit-log.ts';
+import type { CommitLog } from './commit-log.ts';
 import { KeyConsumer } from './key-consumer.ts';
 import { NodeVisit } from './node-visit.ts';
 import { RowConsumer } from './row-consumer.ts';
@@ -56,17 +56,16 @@ export function drawFeeds(
 
 export class FeedChecker {
   readonly #cluster: EmbeddedCluster;
-  readonly #log = new CommitLog();
+  readonly #log: CommitLog;
   readonly #fail: (error: unknown) => void;
   #subscriptions: Subscription[] = [];
   #running: Promise<void>[] = [];
   #phase: ReturnType<SubscriptionContext['phase']> = 'faults';
 
-  /** Must be created before the cluster starts. */
-  constructor(cluster: EmbeddedCluster, fail: (error: unknown) => void) {
+  constructor(cluster: EmbeddedCluster, log: CommitLog, fail: (error: unknown) => void) {
     this.#cluster = cluster;
     this.#fail = fail;
-    cluster.onStart = (node) => this.#log.watch(node);
+    this.#log = log;
   }
 
   /** Starts the feeds, once the workloads have created their tables. */
