@@ -10,6 +10,7 @@ import { indexPrefixOf } from '../../src/base/kv/keyspace.ts';
 import type { PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, formatKey, prefixEnd, spanContains } from '../../src/base/span.ts';
+import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, noBackup } from './archive.ts';
 import type { Block } from './block-reader.ts';
@@ -23,11 +24,15 @@ import {
   versionsOfBlock,
 } from './block-reader.ts';
 import type { Chain, ListedFull } from './chains.ts';
-import { segmentFile } from './chains.ts';
+import { listChains, segmentFile } from './chains.ts';
 import type { FileEntry, Manifest, ManifestFile } from './manifest.ts';
 import { ManifestReader, notEncrypted } from './manifest.ts';
+import { parseDataName, parseManifestName } from './names.ts';
 import { forEachAtOnce, prefetch } from './prefetch.ts';
 import { Snapshot, notConsecutive } from './snapshot.ts';
+
+/** The location is listed again after about this many damaged files, to see whether they have expired. */
+const SUSPECTS_MAX = 1000;
 
 export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key'> {
   /** Called once for each file that is damaged or missing. */
@@ -49,6 +54,7 @@ export async function verifyArchive(
   if (chains.length === 0) throw noBackup(archive);
   const verifier = new Verifier(archive, options);
   for (const chain of chains) await verifier.checkChain(chain);
+  await verifier.reportSuspects();
   if (options.key !== undefined && verifier.isPlain) throw notEncrypted(archive, options.key);
   return verifier.result;
 }
@@ -60,6 +66,8 @@ class Verifier {
   readonly #manifests: ManifestReader;
   /** The dropped indexes of the current chain. */
   readonly #dropped = new Set<Key>();
+  /** Damaged or missing files that have not been reported yet. */
+  readonly #suspects: DamagedFile[] = [];
   #damageCount = 0;
   #isEncrypted = false;
 
@@ -103,10 +111,19 @@ class Verifier {
     }
   }
 
+  /** Leaves out the files that have expired since the verification began, because a running job removes those. */
+  async reportSuspects(): Promise<void> {
+    if (this.#suspects.length === 0) return;
+    const suspects = this.#suspects.splice(0);
+    const chains = await listChains(this.#archive);
+    for (const error of suspects)
+      if (!hasExpired(error.file, chains)) this.#options.onDamage(error);
+  }
+
   readonly #report = (error: unknown): undefined => {
     if (!(error instanceof DamagedFile)) throw error;
     this.#damageCount++;
-    this.#options.onDamage(error);
+    this.#suspects.push(error);
     return undefined;
   };
 
@@ -117,6 +134,7 @@ class Verifier {
   }
 
   async #checkFiles(manifest: Manifest | undefined): Promise<void> {
+    if (this.#suspects.length >= SUSPECTS_MAX) await this.reportSuspects();
     if (manifest === undefined) return;
     this.#isEncrypted ||= manifest.key !== undefined;
     const checkAll = (files: readonly FileEntry[]): Promise<void> =>
@@ -130,6 +148,7 @@ class Verifier {
         readList(this.#archive, manifest, list),
       );
       await checkAll((await files.catch(this.#report)) ?? []);
+      if (this.#suspects.length >= SUSPECTS_MAX) await this.reportSuspects();
     }
     await checkAll(manifest.files);
   }
@@ -240,4 +259,16 @@ class IndexHash {
     const hashes = [this.#lengths, this.#keys, this.#values].map((each) => each.digest('hex'));
     return { prefix: this.prefix, hash: hashes.join('') };
   }
+}
+
+function hasExpired(name: string, chains: readonly Chain[]): boolean {
+  const file = parseDataName(name) ?? parseManifestName(name);
+  if (file === undefined) return false;
+  const chain = chains.find((each) => each.name === file.chain);
+  // A whole chain expires only if a later one has a full backup.
+  if (chain === undefined)
+    return chains.some((each) => each.isEstablished && each.name > file.chain);
+  if (file.kind === 'full' || chain.base === TS_MAX) return file.ts < chain.base;
+  const [oldest] = chain.segments;
+  return oldest !== undefined && oldest.from <= chain.base && file.number < oldest.number;
 }

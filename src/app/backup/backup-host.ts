@@ -72,7 +72,8 @@ export class Wakeup {
           this.#waiters.delete(wake);
           resolve();
         };
-        const timer = this.#scheduler.after(Math.max(0, ms), wake);
+        // A remainder that is too small to move the clock would make the loop of a caller spin.
+        const timer = this.#scheduler.after(Math.max(0, Math.ceil(ms)), wake);
         signal.addEventListener('abort', wake);
         this.#waiters.add(wake);
       });

@@ -132,7 +132,10 @@ export class BackupService implements Backups {
       const chains = await listChains(archive);
       const result = await verifyArchive(archive, chains, { ...options, onDamage, droppedIndexOf });
       const lost = job && (await lostNewest(archive, chains, job));
-      if (lost !== undefined && !reported.has(lost.file)) options.onDamage(lost);
+      if (lost === undefined || reported.has(lost.file)) return result;
+      // If the job has written more meanwhile, the manifest may have expired. The listing shows any gap that it leaves.
+      const latest = await this.#rows.get(archive.store.location, options.signal);
+      if (latest?.newest?.manifest === lost.file) options.onDamage(lost);
       return result;
     });
   }

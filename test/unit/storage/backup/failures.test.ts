@@ -70,6 +70,21 @@ describe('reading', () => {
     }
   });
 
+  it('does not report files that expire during a verification', async () => {
+    const { model } = await chain();
+    await model.full();
+    model.commit(rows('d', 3));
+    const lost = must(dataOf(model, (await model.segment()).name)[0]);
+    model.change(lost, () => undefined);
+    model.stores.fault = ({ path }) => {
+      if (!path.includes('/data/')) return undefined;
+      model.stores.fault = () => undefined;
+      return model.expire(145).then(() => undefined);
+    };
+    expect(await model.verify()).toEqual([lost]);
+    await expect(model.restore(130)).rejects.toMatchObject({ code: 'not_covered' });
+  });
+
   it('restores the times before a gap, and those after the next full backup', async () => {
     const { model, segments } = await chain();
     const lost = must(segments[1]);
