@@ -44,7 +44,7 @@ type Condition = (backups: Backups, visit: NodeVisit) => Promise<string | undefi
 
 /**
  * Decides whether a run has backups, from a separate random stream. If so, returns sizes with which a few rows fill a
- * block or a file, and in most runs a retention that only a protected backup can outlast.
+ * block or a file, and a retention that only a protected backup can outlast.
  */
 export function drawBackups(
   run: {
@@ -64,8 +64,7 @@ export function drawBackups(
     listBlocks: 2 << random.int(0, 4),
     sortBytes: blockBytes << random.int(2, 5),
   };
-  const retention = random.next() < 0.7 ? { retentionMs: 5000 } : {};
-  return { sizes, settings: { historyMs: 2000, ...retention } };
+  return { sizes, settings: { historyMs: 2000, retentionMs: random.next() < 0.7 ? 5000 : 20_000 } };
 }
 
 export class BackupChecker {
@@ -148,6 +147,10 @@ export class BackupChecker {
   async checkLeftovers(): Promise<void> {
     const log = this.#log;
     await this.#until(async (_, visit) => {
+      // The feeds have ended, and their protections would keep dropped indexes.
+      const { protections } = visit.kv;
+      for (const { owner } of await protections.list(visit.signal))
+        await protections.release(owner, visit.signal);
       this.#startSweepers();
       await this.#sweepers.get(must(this.#cluster.at(visit.kv.nodeId).process))?.sweep();
       if (log.rowsAt(LOAD_SPAN, TS_MAX).length > 0) return 'the load of a restore has not ended';
