@@ -89,6 +89,7 @@ export class FeedChecker {
   }
 
   observe(): void {
+    if (this.#phase === 'over') return;
     for (const subscription of this.#subscriptions) subscription.checkThresholds();
   }
 
