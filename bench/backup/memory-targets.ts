@@ -1,6 +1,6 @@
 /**
  * Measures the peak resident memory of the nodes while a continuous backup to MinIO copies one huge transaction, and
- * while MinIO is stopped under many small ones. Each measurement has a new cluster, because the peak never falls.
+ * while MinIO is stopped under many small ones. Each measurement has a new cluster.
  */
 import { randomBytes } from 'node:crypto';
 import process from 'node:process';
@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/errors.ts';
 import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { withSession } from '../driver/measure.ts';
-import { peakRssBytesOf } from '../driver/observe.ts';
+import { anonymousBytesOf } from '../driver/observe.ts';
 import type { Minio } from '../peers/minio.ts';
 import { startMinio, whyNoMinio } from '../peers/minio.ts';
 import type { Sample } from '../targets/benchmark-target.ts';
@@ -18,6 +18,7 @@ import type { Part } from './backup-jobs.ts';
 import { catchUp, joined, limitedTo, run, startContinuous } from './backup-jobs.ts';
 
 const MIB = 1 << 20;
+const SAMPLE_MS = 50;
 const ROW_BYTES = 1024;
 const ROWS_PER_MIB = MIB / ROW_BYTES;
 
@@ -41,8 +42,13 @@ export function memoryTargets(flags: BackupBenchFlags): Part {
     }
   };
   return joined(
-    target('memory-transaction', `peak memory with a transaction of ${mib} MiB`, (session) =>
-      copyRows(session, 0, mib),
+    target(
+      'memory-transaction',
+      `peak memory with a transaction of ${mib} MiB`,
+      async (session) => {
+        await session.query(`SET txn_max_bytes = ${2 * mib * MIB}`);
+        await copyRows(session, 0, mib);
+      },
     ),
     target('memory-stall', `peak memory with ${mib} MiB for a stalled store`, whileStalled),
   );
@@ -56,25 +62,27 @@ async function peakMemory(
   const minio = await startMinio(port);
   try {
     const cluster = await resources.startQuorate(['--memory', `${memory}MiB`, ...minio.nodeFlags]);
+    const { target } = cluster;
+    const pids = target.nodes.map(({ pid = 0 }) => pid);
+    let peakBytes = 0;
+    const sampler = setInterval(() => {
+      peakBytes = Math.max(peakBytes, ...pids.map((pid) => anonymousBytesOf(pid) ?? Infinity));
+    }, SAMPLE_MS);
     try {
-      const { target } = cluster;
       const location = `s3://${minio.bucket}/memory`;
       await run(target, 'CREATE TABLE blobs (id int PRIMARY KEY, body text)');
       await startContinuous(target, location);
       await withSession(target, (session) => write(session, minio));
       await catchUp(target, location);
-      const peaks = target.nodes.map(({ name, pid = 0 }) => {
-        const bytes = peakRssBytesOf(pid);
-        if (bytes === undefined) throw new QuorateError('bench', `${name} has exited`);
-        return bytes / MIB;
-      });
       await run(target, `CANCEL BACKUP '${location}'`);
       await run(target, `RESTORE TABLE blobs AS restored FROM '${location}'`);
       const [[count] = []] = await run(target, 'SELECT count(*) FROM restored');
       const isComplete = Number(count) === mib * ROWS_PER_MIB;
       const violations = isComplete ? [] : [`${count} of ${mib * ROWS_PER_MIB} rows were restored`];
-      return { value: Math.max(...peaks), failed: 0, violations };
+      if (peakBytes === Infinity) throw new QuorateError('bench', 'a node has exited');
+      return { value: peakBytes / MIB, failed: 0, violations };
     } finally {
+      clearInterval(sampler);
       await cluster.stop();
     }
   } finally {

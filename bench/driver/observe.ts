@@ -30,9 +30,9 @@ export function rssBytesOf(pid: number): number | undefined {
   return statusBytes(pid, /^VmRSS:\s+(\d+) kB/m);
 }
 
-/** Returns the highest resident size since the process started. */
-export function peakRssBytesOf(pid: number): number | undefined {
-  return statusBytes(pid, /^VmHWM:\s+(\d+) kB/m);
+/** Returns the resident size without mapped files, whose pages the kernel can drop at any time. */
+export function anonymousBytesOf(pid: number): number | undefined {
+  return statusBytes(pid, /^RssAnon:\s+(\d+) kB/m);
 }
 
 function statusBytes(pid: number, line: RegExp): number | undefined {
