@@ -120,7 +120,7 @@ module.exports = {
     only(
       'backup-jobs',
       '^src/app/backup/',
-      '^(src/(base/(?!env/node/)|app/backup/)|storage/backup/|sql/catalog/store/catalog-keys\\.ts|node_modules/@types)',
+      '^(src/(base/(?!env/node/)|app/backup/)|storage/backup/|sql/catalog/store/catalog-keys\\.ts|node_modules/@types|events$)',
     ),
     {
       name: 'one-home-of-classic-level',

@@ -1,4 +1,5 @@
 /** What the backup service needs from its node, and the helpers that all its parts use. */
+import { setMaxListeners } from 'node:events';
 import type { Archive, BackupSizes } from '../../../storage/backup/archive.ts';
 import { BACKUP_SIZES } from '../../../storage/backup/archive.ts';
 import type { Clock, Logger, Random, Scheduler } from '../../base/env/env.ts';
@@ -23,9 +24,13 @@ export interface BackupHost {
   readonly sizes?: BackupSizes | undefined;
 }
 
+/** Concurrent calls of a store share one signal. Node.js suspects a leak from ten listeners on. */
+const SIGNAL_LISTENERS_MAX = 100;
+
 /** Throws `bad_location` or `not_configured`. */
 export function archiveAt(host: BackupHost, location: string, signal: AbortSignal): Archive {
   const { env, ports, scratch, sizes = BACKUP_SIZES } = host;
+  setMaxListeners(SIGNAL_LISTENERS_MAX, signal);
   return {
     store: ports.open(location),
     ports,

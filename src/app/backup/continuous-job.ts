@@ -12,7 +12,7 @@ import { must } from '../../base/assert.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
-import { sleep } from './backup-host.ts';
+import { archiveAt, sleep } from './backup-host.ts';
 import { FeedSegments } from './feed-segments.ts';
 import type { Job, JobChain, JobError, Written } from './job-rows.ts';
 import type { JobRun } from './job-run.ts';
@@ -77,7 +77,7 @@ class ChainWriter {
     this.#chain = chain;
     this.#end = chain.end;
     this.#lastFull = chain.lastFull;
-    this.#archive = { ...run.archive, signal: this.#abort.signal };
+    this.#archive = archiveAt(run.host, run.job.location, this.#abort.signal);
   }
 
   async write(): Promise<never> {
