@@ -56,7 +56,7 @@ interface Link {
 
 /** The interval at which a feed that is not prompt pulls. Closed timestamps advance at the same rate. */
 const POLL_MS = 500;
-/** The interval while the leader of some span is unknown. */
+/** The interval while the leader of some span is unknown, or a transaction is being recovered. */
 const SEARCH_MS = 100;
 /** A span that has not advanced for this long is pulled from all nodes, because its leader may have been deposed. */
 const DOUBT_MS = 1500;
@@ -243,7 +243,8 @@ export class FeedReader implements KvFeed {
         link.answer = answer ?? NO_ANSWER;
         link.answeredMs = this.#ports.env.clock.monotonicMs();
         const isEager = answer?.hasMore === true || isPrompt;
-        link.pauseMs = answer === undefined ? SEARCH_MS : isEager ? 0 : POLL_MS;
+        if (answer === undefined) link.pauseMs = SEARCH_MS;
+        else link.pauseMs = isEager ? 0 : answer.isRecovering === true ? SEARCH_MS : POLL_MS;
         this.#wake?.();
       },
       (error: unknown) => this.#fail(error as Error),

@@ -77,8 +77,9 @@ export class FeedServer {
     // FEED-2: the timestamp was published before the pull arrived.
     const demand = { ts: pull.closeAt, atMs: this.#ports.env.clock.monotonicMs() };
     let led = this.#ledParts(pull, demand);
+    let isRecovering = false;
     for (const part of led.parts) {
-      this.#recoverBlockers(part);
+      if (this.#recoverBlockers(part)) isRecovering = true;
       if (part.resolved < demand.ts) this.#confirmLeadership(part.group, demand.atMs);
     }
     const isDue = (): boolean => {
@@ -95,7 +96,7 @@ export class FeedServer {
       if (cancellation.isCancelled) return { sections: [], hasMore: false };
       led = this.#ledParts(pull, demand);
     }
-    return this.#read(led.parts, pull.wantsOld);
+    return { ...(await this.#read(led.parts, pull.wantsOld)), isRecovering };
   }
 
   /** Resolves when `isDue` returns true after some progress of a range, on cancellation, or after `HOLD_MS`. */
@@ -152,10 +153,17 @@ export class FeedServer {
     );
   }
 
-  #recoverBlockers(part: Part): void {
-    for (const holder of part.leader.pending.writersOf(part, TS_MAX)) {
-      part.group.replica.recoverIfSuspect(holder, this.#ports.isUp(attemptNode(holder.attemptId)));
-    }
+  /** Returns whether any recovery was started. */
+  #recoverBlockers(part: Part): boolean {
+    const isStarted = part.leader.pending
+      .writersOf(part, TS_MAX)
+      .map((holder) =>
+        part.group.replica.recoverIfSuspect(
+          holder,
+          this.#ports.isUp(attemptNode(holder.attemptId)),
+        ),
+      );
+    return isStarted.includes(true);
   }
 
   /** Schedules a heartbeat that leaves strictly after `sinceMs`. Its replies then allow the range to be closed. */

@@ -551,10 +551,15 @@ export class Replica {
     timer.cancel();
   }
 
-  /** Starts recovery of a prepare record that holds a feed back, if it is old or its gateway is unreachable. */
-  recoverIfSuspect(holder: PendingCommit, isGatewayUp: boolean): void {
+  /**
+   * Starts recovery of a prepare record that holds a feed back, if it is old or its gateway is unreachable. Returns
+   * whether it did.
+   */
+  recoverIfSuspect(holder: PendingCommit, isGatewayUp: boolean): boolean {
     const ageMs = this.host.env.clock.monotonicMs() - holder.sinceMs;
-    if (!isGatewayUp || ageMs > SUSPECT_WAIT_MS) this.#startRecovery(holder);
+    const isSuspect = holder.isPrepare && (!isGatewayUp || ageMs > SUSPECT_WAIT_MS);
+    if (isSuspect) this.#startRecovery(holder);
+    return isSuspect;
   }
 
   #startRecovery(holder: PendingCommit): void {

@@ -39,6 +39,8 @@ export interface FeedAnswer {
   readonly sections: readonly FeedSection[];
   /** True if a size limit left changes out. */
   readonly hasMore: boolean;
+  /** True if a transaction that holds a span back is being recovered, so that another pull will soon get further. */
+  readonly isRecovering?: boolean;
 }
 
 const HAS_VALUE = 1;

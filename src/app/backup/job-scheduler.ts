@@ -21,7 +21,7 @@ import type { Activity } from './questions.ts';
 import { BACKUP_QUESTIONS } from './questions.ts';
 
 const TICK_MS = 1000;
-/** The interval instead of `TICK_MS` while the node of a runner is down. */
+/** The interval instead of `TICK_MS` while the node of a runner is down, or the rows of active jobs cannot be read. */
 const URGENT_TICK_MS = 200;
 /** A job is taken over when its heartbeat has stood still this long and its node is down. */
 const DOWN_MS = 1500;
@@ -148,7 +148,9 @@ export class JobScheduler {
     let pauseMs: number | undefined;
     do {
       this.#tick = 'running';
-      pauseMs = await this.#lookAtJobs().catch(() => TICK_MS);
+      pauseMs = await this.#lookAtJobs().catch(() =>
+        this.#watched.size > 0 ? URGENT_TICK_MS : TICK_MS,
+      );
     } while (this.#isTickRequested());
     this.#tick = 'idle';
     if (pauseMs !== undefined && !this.#abort.signal.aborted)
