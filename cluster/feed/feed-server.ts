@@ -12,6 +12,7 @@ import { attemptNode, type NodeId, type RangeId } from '../../src/base/ids.ts';
 import { isFenceKey, TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
+import { Slots } from '../../src/base/slots.ts';
 import { intersectSpans, spanContains, type Span } from '../../src/base/span.ts';
 import { maxTimestamp, TS_MAX, type Timestamp } from '../../src/base/timestamp.ts';
 import { DamagedEntry } from '../../storage/engine/engine.ts';
@@ -45,8 +46,10 @@ interface Part extends Span {
   readonly installs: number;
 }
 
-/** A scan of the disk pins the memtables, so a node runs only this many at once. Other pulls get no page meanwhile. */
+/** A scan of the disk pins the memtables, so a node runs only this many at once. */
 const DISK_SCANS_MAX = 2;
+/** The most ranges that one pull scans on disk. It goes on to another range only if the last one fit into a page. */
+const SCANS_PER_PULL = 16;
 /** The minimum time between two rounds of heartbeats on demand. */
 const CLOSING_MS = 1;
 
@@ -58,7 +61,7 @@ export class FeedServer {
   readonly #toConfirm = new Set<RaftGroup>();
   #lastRoundMs = Number.NEGATIVE_INFINITY;
   #lastDemandMs = Number.NEGATIVE_INFINITY;
-  #diskScans = 0;
+  readonly #diskScans = new Slots(DISK_SCANS_MAX);
 
   constructor(ports: FeedServerPorts) {
     this.#ports = ports;
@@ -148,9 +151,7 @@ export class FeedServer {
   /** Whether the part may have changes to report. Writes elsewhere in its range do not count if that is cheap to tell. */
   #hasNews(part: Part): boolean {
     if (!mayHaveChanges(part)) return false;
-    return (
-      this.#ports.mvcc.hasChangesInMemory(part, part.after) ?? this.#diskScans < DISK_SCANS_MAX
-    );
+    return this.#ports.mvcc.hasChangesInMemory(part, part.after) ?? true;
   }
 
   /** Returns whether any recovery was started. */
@@ -193,7 +194,8 @@ export class FeedServer {
   async #read(parts: readonly Part[], wantsOld: boolean): Promise<FeedAnswer> {
     const sections: FeedSection[] = [];
     let roomBytes = bulkSizes.feedBatchBytes;
-    let mayScan = true;
+    let scanRoomBytes = bulkSizes.feedBatchBytes;
+    let scanCount = 0;
     let hasMore = false;
     for (const part of parts.toSorted((a, b) => a.after - b.after)) {
       const { start, end, after, resolved } = part;
@@ -209,26 +211,22 @@ export class FeedServer {
         continue;
       }
       const isScan = inMemory === undefined;
-      const isBusy = isScan && this.#diskScans >= DISK_SCANS_MAX;
-      if (isBusy || (isScan ? !mayScan : roomBytes <= 0)) {
-        hasMore ||= !isBusy;
+      const limitBytes = isScan ? scanRoomBytes : roomBytes;
+      if (limitBytes <= 0) {
+        hasMore = true;
         sections.push({ start, end, resolved: after });
         continue;
       }
-      this.#diskScans += Number(isScan);
-      const section = await this.#page(
-        part,
-        wantsOld,
-        isScan ? bulkSizes.feedBatchBytes : roomBytes,
-      )
-        .catch(skipIfDamaged)
-        .finally(() => (this.#diskScans -= Number(isScan)));
+      const read = (): Promise<FeedSection | undefined> => this.#page(part, wantsOld, limitBytes);
+      const section = await (isScan ? this.#diskScans.run(read) : read()).catch(skipIfDamaged);
       if (section === undefined) continue;
       sections.push(section);
       if (section.end < end) sections.push({ start: section.end, end, resolved: after });
-      hasMore ||= section.end < end || section.resolved < resolved;
-      if (isScan) mayScan = false;
-      else roomBytes -= section.changes?.length ?? 0;
+      const isCut = section.end < end || section.resolved < resolved;
+      hasMore ||= isCut;
+      const bytes = section.changes?.length ?? 0;
+      if (!isScan) roomBytes -= bytes;
+      else scanRoomBytes = isCut || ++scanCount === SCANS_PER_PULL ? 0 : scanRoomBytes - bytes;
     }
     return { sections: sections.sort((a, b) => (a.start < b.start ? -1 : 1)), hasMore };
   }
@@ -237,6 +235,7 @@ export class FeedServer {
   async #page(part: Part, wantsOld: boolean, limitBytes: number): Promise<FeedSection | undefined> {
     const { start, end, after, resolved: upTo } = part;
     const { state } = part.group;
+    if (!isIntact(part)) return undefined;
     const query = { span: { start, end }, after, upTo, wantsOld, limitBytes };
     const page = await this.#ports.mvcc.changes(query);
     if (!isIntact(part)) return undefined;

@@ -5,7 +5,7 @@
  */
 import { constants } from 'node:os';
 import { untilAborted } from '../../../base/cancellation.ts';
-import { Slots } from './slots.ts';
+import { Slots } from '../../../base/slots.ts';
 
 const STALL_MS = 30_000;
 

@@ -14,7 +14,7 @@ import type { S3Timeouts } from './s3-client.ts';
 import { S3Client } from './s3-client.ts';
 import { S3Store } from './s3-store.ts';
 import { parseCertificates, parseCredentials, parseKey, readSecretFile } from './secret-files.ts';
-import { Slots } from './slots.ts';
+import { Slots } from '../../../base/slots.ts';
 
 /** With the one thread of the directory's queue, this leaves one of the pool's four for the Raft log and LevelDB. */
 const COMPRESSION_THREADS = 2;

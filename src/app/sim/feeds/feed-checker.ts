@@ -21,7 +21,8 @@ import { Subscription, type SubscriptionContext } from './subscription.ts';
 const TIE_KEYS = ['\x0fa\x01', '\x0fb\x01'] as [Key, Key];
 const TIE_SPLIT = '\x0fb' as Key;
 const TIE_MAX_MS = 600;
-const CATCH_UP_MS = 60_000;
+/** Long enough to scan a backlog in tiny pages from slow storage. */
+const CATCH_UP_MS = 300_000;
 /** How long the idle cluster is observed for ranges that wake. */
 const IDLE_MS = 3000;
 

@@ -1,4 +1,4 @@
-/** A semaphore that limits how many threads of Node's thread pool one kind of work can occupy. */
+/** A semaphore that limits how much of one kind of work runs at once. Waiters take turns in order. */
 
 export class Slots {
   #free: number;
