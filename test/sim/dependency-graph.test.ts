@@ -9,7 +9,7 @@ import { deleteAll, editCatalog, removeDependencyGraph } from '../support/older-
 import { Setting } from './setting.ts';
 
 const CHECK = 'SELECT * FROM quorate_check_catalog()';
-const STEP_MS = 2;
+const STEP_MS = 1.5;
 
 it.each(['gateway', 'leader'])(
   'survives a crash of the %s at any point of the rebuild',
