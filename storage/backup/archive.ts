@@ -48,7 +48,7 @@ export class DamagedFile extends BackupError {
     super(
       'damaged',
       `backup file "${file}" in "${store.location}" ${problem}`,
-      'Copy the file back from another copy of the backup, or restore to a time that does not need it. VERIFY BACKUP lists all damaged files.',
+      'Copy the file back from another copy of the backup, or restore to a time that does not need it. VERIFY BACKUP lists all damaged files. If it finds none, the file expired while it was being read.',
     );
     this.file = file;
   }
