@@ -24,7 +24,11 @@ export function remapPart<
   T extends { readonly oid?: number | undefined; readonly parentOid?: number | undefined },
 >(part: T, ids: IdMap): T {
   const { oid, parentOid } = part;
-  return { ...part, ...(oid && { oid: ids(oid) }), ...(parentOid && { parentOid: ids(parentOid) }) };
+  return {
+    ...part,
+    ...(oid && { oid: ids(oid) }),
+    ...(parentOid && { parentOid: ids(parentOid) }),
+  };
 }
 
 export function remapLabels<T extends Enumeration>(type: T, ids: IdMap): T {
@@ -62,20 +66,29 @@ export function remapFields<T extends { readonly type: SqlType }>(
   return mapFields(fields, (type) => remapType(type, ids));
 }
 
-export function remapDomain<T extends DomainDefinition & { readonly oid?: number }>(domain: T, ids: IdMap): T {
+export function remapDomain<T extends DomainDefinition & { readonly oid?: number }>(
+  domain: T,
+  ids: IdMap,
+): T {
   return {
     ...remapPart(domain, ids),
     base: remapType(domain.base, ids),
     defaultTypes: remapTypes(domain.defaultTypes, ids),
-    checks: domain.checks.map((check) => ({ ...remapPart(check, ids), types: remapTypes(check.types, ids) })),
+    checks: domain.checks.map((check) => ({
+      ...remapPart(check, ids),
+      types: remapTypes(check.types, ids),
+    })),
   };
 }
 
-export function remapUses<T extends { readonly relationId: number; readonly keyOid?: number | undefined }>(
-  uses: readonly T[],
-  ids: IdMap,
-): T[] {
-  return uses.map((use) => ({ ...use, relationId: ids(use.relationId), ...(use.keyOid && { keyOid: ids(use.keyOid) }) }));
+export function remapUses<
+  T extends { readonly relationId: number; readonly keyOid?: number | undefined },
+>(uses: readonly T[], ids: IdMap): T[] {
+  return uses.map((use) => ({
+    ...use,
+    relationId: ids(use.relationId),
+    ...(use.keyOid && { keyOid: ids(use.keyOid) }),
+  }));
 }
 
 /** Remaps a query, condition or routine body whose names were resolved when it was stored. */

@@ -99,7 +99,9 @@ export class LiveForeignKeys {
   #dropOrThrow({ name, parentOid }: ForeignKeyDescriptor, error: unknown): void {
     if (!(error instanceof SqlError)) throw error;
     if (!this.#mayDrop)
-      throw error.with({ hint: error.hint === undefined ? DROP_HINT : `${error.hint} ${DROP_HINT}` });
+      throw error.with({
+        hint: error.hint === undefined ? DROP_HINT : `${error.hint} ${DROP_HINT}`,
+      });
     if (parentOid === undefined)
       this.#restore.notices.add(`foreign key "${name}" is not restored: ${error.message}`);
   }

@@ -64,7 +64,8 @@ function mapBound(types: readonly SqlType[], bound: Bound, ids: IdMap): Bound {
   };
   const end = (each: RangeEnd, column: number): RangeEnd =>
     typeof each === 'string' ? each : { value: value(each.value, column) };
-  if (bound.kind === 'list') return { ...bound, values: bound.values.map((each) => value(each, 0)) };
+  if (bound.kind === 'list')
+    return { ...bound, values: bound.values.map((each) => value(each, 0)) };
   return bound.kind === 'range'
     ? { ...bound, from: bound.from.map(end), to: bound.to.map(end) }
     : bound;

@@ -57,7 +57,8 @@ export function* planCluster(
     grantor: role(each.grantor),
   }));
   for (const each of live.members) {
-    const isKept = others.has(each.role) || others.has(each.member) || ofSession.includes(each.member);
+    const isKept =
+      others.has(each.role) || others.has(each.member) || ofSession.includes(each.member);
     if (isKept && !members.some((it) => it.role === each.role && it.member === each.member))
       members.push(each);
   }

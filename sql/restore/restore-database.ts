@@ -2,14 +2,13 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import {
-  databaseNamed,
-  databasesOf,
-  rolesIn,
-  topLevelParts,
-} from '../catalog/roles/databases.ts';
+import { databaseNamed, databasesOf, rolesIn, topLevelParts } from '../catalog/roles/databases.ts';
 import { ownedObject } from '../catalog/roles/role-privileges.ts';
-import type { Database, DatabaseParts, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import type {
+  Database,
+  DatabaseParts,
+  RolesDescriptor,
+} from '../catalog/roles/roles-descriptor.ts';
 import { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import type { GraphState } from '../catalog/store/schema-version.ts';
 import { encodeSchemaVersion } from '../catalog/store/schema-version.ts';

@@ -115,7 +115,8 @@ function* plannerOf(
   const database = databaseInBackup(restore, target.kind === 'database' ? target.name : name);
   const source = must((yield* readDatabases(ports, [database.oid]))[0]);
   if (target.kind === 'tables')
-    return (editor) => planTables(editor, restore, { source, tables: target.tables, dropsForeignKeys });
+    return (editor) =>
+      planTables(editor, restore, { source, tables: target.tables, dropsForeignKeys });
   const oid = yield* wait(ports.objectIds.next());
   const wanted = { database, source, oid, name: target.newName ?? target.name };
   return (editor) => planDatabase(editor, restore, wanted);

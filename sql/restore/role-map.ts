@@ -125,8 +125,12 @@ export class RoleMap {
       case 'view': {
         const view = { ...after, columns: after.columns.map(column) };
         if (!isOrphan) return view;
-        notices.add(`view "${view.name}" is restored with security_invoker, because its owner does not exist`);
-        const options = (view.options ?? []).filter((each) => !each.startsWith('security_invoker='));
+        notices.add(
+          `view "${view.name}" is restored with security_invoker, because its owner does not exist`,
+        );
+        const options = (view.options ?? []).filter(
+          (each) => !each.startsWith('security_invoker='),
+        );
         return { ...view, options: [...options, 'security_invoker=true'] };
       }
       case 'routine':

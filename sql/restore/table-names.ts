@@ -130,7 +130,11 @@ class FreeNames {
     });
   }
 
-  *choose(schema: string, wanted: readonly string[], avoided: readonly string[] = []): Steps<string> {
+  *choose(
+    schema: string,
+    wanted: readonly string[],
+    avoided: readonly string[] = [],
+  ): Steps<string> {
     for (let attempt = 0; ; attempt++) {
       const name = nameAt(wanted, attempt);
       if (!avoided.includes(name) && (yield* this.#tryTake(schema, name))) return name;
@@ -141,7 +145,9 @@ class FreeNames {
     let taken = this.#statistics.get(schema);
     if (taken === undefined) {
       const tables = yield* this.#editor.catalog.descriptorsIn(schema, 'table');
-      taken = new Set(tables.flatMap(({ traits }) => traits?.columnGroups ?? []).map(({ name }) => name));
+      taken = new Set(
+        tables.flatMap(({ traits }) => traits?.columnGroups ?? []).map(({ name }) => name),
+      );
       this.#statistics.set(schema, taken);
     }
     for (let attempt = 0; ; attempt++) {

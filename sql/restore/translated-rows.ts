@@ -63,7 +63,9 @@ export class RowTranslator {
     if (satisfiesPartitionConstraint(table, row)) return [table, row];
     for (const leaf of this.#leaves.get(rootOf(table)) ?? []) {
       const moved = leaf.columns.map(({ name, isHidden }) => {
-        const at = table.columns.findIndex((each) => each.name === name && each.isHidden === isHidden);
+        const at = table.columns.findIndex(
+          (each) => each.name === name && each.isHidden === isHidden,
+        );
         return at < 0 ? this.#newRowId() : (row[at] ?? null);
       });
       // A unique index of a single partition says nothing about the rows of the others.

@@ -182,7 +182,11 @@ describe('the advisory lock of an index build', () => {
       const { world, cluster, leader, others } = await Setting.start(14);
       const build = { tableId: 100, indexId: 2 };
       const kv = must(cluster.kv(others[other]));
-      const hold = new BuildLock(kv, new AbortController().signal, buildKey(build.tableId, build.indexId));
+      const hold = new BuildLock(
+        kv,
+        new AbortController().signal,
+        buildKey(build.tableId, build.indexId),
+      );
       await world.settle(hold.renew());
       cluster.crash(leader);
       await world.run(3000);

@@ -1,6 +1,11 @@
 /** Tables and materialized views as catalog objects. */
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
-import type { ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type {
+  ColumnDescriptor,
+  IndexColumn,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../../catalog/descriptors.ts';
 import { isPartition } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Inheritance } from '../../catalog/partitions/inheritance.ts';
@@ -13,7 +18,14 @@ import { descriptorOperations, requireFreeRelationPlace } from '../common-operat
 import { policyReferences, policyRoleReferences, remapPolicies } from '../policy/kind.ts';
 import { removeRoleFromPolicies } from '../policy/policies.ts';
 import { ofTypeDefinition, onTypes } from '../references.ts';
-import { remapConfiguration, remapStoredSql, remapType, remapTypes, remapUses, remapPart } from '../remap.ts';
+import {
+  remapConfiguration,
+  remapStoredSql,
+  remapType,
+  remapTypes,
+  remapUses,
+  remapPart,
+} from '../remap.ts';
 import { ownerAndPrivileges } from '../role-references.ts';
 import { statisticsReferences } from '../statistics/kind.ts';
 import { remapTriggers, triggerReferences } from '../trigger/kind.ts';
@@ -78,14 +90,17 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
 
   remap(table, ids) {
     const { family, traits, rowSecurity, namedRelations } = table;
- const materialized = remapStoredSql(traits?.materialized, ids);
+    const materialized = remapStoredSql(traits?.materialized, ids);
     return {
       ...table,
       id: ids(table.id),
       columns: table.columns.map((column) => remapColumn(column, ids)),
       primary: remapIndex(table.primary, ids),
       indexes: table.indexes.map((index) => remapIndex(index, ids)),
-      checks: table.checks.map((check) => ({ ...remapPart(check, ids), types: remapTypes(check.types, ids) })),
+      checks: table.checks.map((check) => ({
+        ...remapPart(check, ids),
+        types: remapTypes(check.types, ids),
+      })),
       foreignKeys: table.foreignKeys.map((key) => ({
         ...remapPart(key, ids),
         referencedTableId: ids(key.referencedTableId),
@@ -96,7 +111,7 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
         ...traits,
         ofTypeId: traits.ofTypeId && ids(traits.ofTypeId),
         materialized: materialized && { ...materialized, ruleOid: ids(materialized.ruleOid) },
- columnGroups: traits.columnGroups?.map((group) => remapPart(group, ids)),
+        columnGroups: traits.columnGroups?.map((group) => remapPart(group, ids)),
       },
       rowSecurity: rowSecurity && remapPolicies(rowSecurity, ids),
       triggers: remapTriggers(table, ids),
@@ -109,7 +124,7 @@ function remapColumn(column: ColumnDescriptor, ids: IdMap): ColumnDescriptor {
   return {
     ...withOwnedSequences(column, ownedSequenceIds(column).map(ids)),
     type: remapType(column.type, ids),
- defaultOid: column.defaultOid && ids(column.defaultOid),
+    defaultOid: column.defaultOid && ids(column.defaultOid),
     defaultTypes: remapTypes(column.defaultTypes, ids),
     configurations: column.configurations?.map((each) => remapConfiguration(each, ids)),
   };

@@ -67,7 +67,7 @@ export function remapTriggers({ triggers }: Triggered, ids: IdMap): Triggered['t
     const { routine, when } = trigger;
     return {
       ...remapPart(trigger, ids),
- constraint: trigger.constraint && remapPart(trigger.constraint, ids),
+      constraint: trigger.constraint && remapPart(trigger.constraint, ids),
       routine: typeof routine === 'number' ? ids(routine) : routine,
       when: remapStoredSql(when, ids),
     };

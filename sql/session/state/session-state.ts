@@ -236,7 +236,13 @@ export class SessionState implements SessionContext {
 
   #newBlock(
     isExplicit: boolean,
-    { isQuery = false, asOf, insteadOf, isReadOnly: isAskedReadOnly, txnMaxBytes = this.settings.config.txnMaxBytes }: NewBlock = {},
+    {
+      isQuery = false,
+      asOf,
+      insteadOf,
+      isReadOnly: isAskedReadOnly,
+      txnMaxBytes = this.settings.config.txnMaxBytes,
+    }: NewBlock = {},
   ): TransactionBlock {
     const { kv, catalogCache } = this.shared;
     const { isDefaultReadOnly } = this.settings.config;

@@ -57,7 +57,10 @@ export function* runRestore(
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
   if (ctx.block !== undefined || (!mode.isAlone && job.portal === undefined))
     throw insideTransactionBlock(TAG);
-  const names = target.kind === 'tables' ? (['key', 'database', 'drop_foreign_keys'] as const) : (['key'] as const);
+  const names =
+    target.kind === 'tables'
+      ? (['key', 'database', 'drop_foreign_keys'] as const)
+      : (['key'] as const);
   const options = new BackupOptions<(typeof names)[number]>(TAG, given, names);
   const { shared, signal } = ctx;
   const database =
@@ -96,7 +99,9 @@ export function* runRestore(
       rows += count;
     }
     mode.sink.columns(COLUMNS);
-    yield* wait(mode.sink.row([micros, ...[restored.tableCount, rows, restored.bytes].map(BigInt)]));
+    yield* wait(
+      mode.sink.row([micros, ...[restored.tableCount, rows, restored.bytes].map(BigInt)]),
+    );
     return TAG;
   } finally {
     snapshot.close();

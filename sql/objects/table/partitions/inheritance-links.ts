@@ -173,7 +173,10 @@ export function* unlink(editor: SchemaEditor, parentId: number, childId: number)
 }
 
 /** Marks inherited columns and CHECK constraints as local if none of `parents` has them any more. */
-export function makeOrphansLocal(builder: Pick<TableBuilder, 'columns' | 'checks'>, parents: readonly TableDescriptor[]): void {
+export function makeOrphansLocal(
+  builder: Pick<TableBuilder, 'columns' | 'checks'>,
+  parents: readonly TableDescriptor[],
+): void {
   const owned = <T extends Inheritable>(parts: readonly T[], theirs: readonly T[]): T[] =>
     parts.map((part) => {
       const isLeft = part.isInherited === true && !theirs.some(({ name }) => name === part.name);

@@ -38,7 +38,9 @@ export function restoreGrammar($: Parser): void {
           ALT: () => {
             $.CONSUME(K.database);
             const { name } = $.SUBRULE(nameRules.identifier);
-            const newName = $.OPTION(() => ($.CONSUME(K.as), $.SUBRULE2(nameRules.identifier).name));
+            const newName = $.OPTION(
+              () => ($.CONSUME(K.as), $.SUBRULE2(nameRules.identifier).name),
+            );
             return { kind: 'database', name, newName };
           },
         },

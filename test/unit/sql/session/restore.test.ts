@@ -143,7 +143,9 @@ it('keeps the tables if all later commits take effect but are reported as ambigu
 it('is not limited by txn_max_bytes, and a backup taken meanwhile restores no rows', async () => {
   const target = await targetOf(async ({ kv }) => {
     const third = restoringHarness({ source: kv });
-    expect(await linesOf(await third.open(), CLUSTER)).toEqual([expect.stringMatching(/\|0\|0\|0$/)]);
+    expect(await linesOf(await third.open(), CLUSTER)).toEqual([
+      expect.stringMatching(/\|0\|0\|0$/),
+    ]);
     expect(storedRows(third.kv)).toBe(0);
   });
   await linesOf(target.session, "SET txn_max_bytes = '64kB'");
@@ -157,7 +159,10 @@ it('restores roles into a new cluster without locking out the operator', async (
   );
   const target = restoringHarness({ source });
   const session = await target.open();
-  await linesOf(session, "CREATE ROLE app; CREATE ROLE extra; CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'new'");
+  await linesOf(
+    session,
+    "CREATE ROLE app; CREATE ROLE extra; CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'new'",
+  );
   const password = "SELECT rolpassword FROM pg_authid WHERE rolname = 'admin'";
   const before = await linesOf(session, password);
   await linesOf(session, 'SET SESSION AUTHORIZATION admin');
@@ -195,7 +200,9 @@ it('leaves out an index that was being built', async () => {
   const source = await sourceWith('CREATE TABLE t (n int); CREATE INDEX half ON t (n)');
   await editCatalog(source, (txn) =>
     editDescriptors(txn, (field, value) =>
-      field === 'indexes' ? (value as object[]).map((each) => ({ ...each, isBuilding: true })) : value,
+      field === 'indexes'
+        ? (value as object[]).map((each) => ({ ...each, isBuilding: true }))
+        : value,
     ),
   );
   const session = await restoringHarness({ source }).open();
