@@ -21,8 +21,7 @@ import { Subscription, type SubscriptionContext } from './subscription.ts';
 const TIE_KEYS = ['\x0fa\x01', '\x0fb\x01'] as [Key, Key];
 const TIE_SPLIT = '\x0fb' as Key;
 const TIE_MAX_MS = 600;
-/** Long enough to scan a backlog in tiny pages from slow storage. */
-const CATCH_UP_MS = 300_000;
+const CATCH_UP_MS = 120_000;
 /** How long the idle cluster is observed for ranges that wake. */
 const IDLE_MS = 3000;
 
@@ -101,7 +100,9 @@ export class FeedChecker {
 
   /** Checks that every feed reaches the present in the healed and idle cluster, and then wakes no range. */
   async finish(hasFailed: () => boolean): Promise<void> {
-    const { world } = this.#cluster;
+    const { world, machines } = this.#cluster;
+    // Slow storage otherwise lasts to the end. A backlog in tiny pages and blocks would then take hours to scan.
+    for (const machine of machines) machine.storageDelayMs = undefined;
     const target = this.#groups().reduce(
       (ts, { state }) => maxTimestamp(ts, state.lastWriteTs),
       TS_ZERO,
