@@ -139,7 +139,7 @@ export class Snapshot {
     );
   }
 
-  /** Adds the versions in `(after, ts]` that lie in the spans. Of a key's versions in one block, it adds the newest. */
+  /** Adds the versions in `(after, ts]` that lie in the spans. It adds only a key's newest version in each block. */
   async #collect(changes: Changes, after: Timestamp, spans: readonly Span[]): Promise<void> {
     const { ts: target } = this.#point;
     for await (const { block, bytes } of this.#load(this.#segmentBlocks(after, spans))) {
