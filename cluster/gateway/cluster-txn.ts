@@ -27,6 +27,7 @@ import type {
   KvKeySet,
   KvMark,
   KvReads,
+  KvVersion,
   LeaderReads,
   LockOptions,
   LockedRow,
@@ -43,6 +44,7 @@ import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
 import type { RangeReply } from '../protocol/requests.ts';
+import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
@@ -180,6 +182,25 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return this.writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
   }
 
+  getVersions(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    if (this.#deferred.needsFlush(table))
+      return thenMaybe(this.#flush(table), () => this.getVersions(keys, table));
+    const values = this.writes.overlay(keys, (missing) => {
+      this.reads.addTable(table.tableId);
+      this.reads.addPoints(missing, undefined);
+      return this.#readKeys(missing, table, true);
+    });
+    return thenMaybe(values, (found) =>
+      keys.map((key, i) => {
+        const value = found[i];
+        return value && (this.wrote(key) ? { value, ts: undefined } : decodeVersioned(value));
+      }),
+    );
+  }
+
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
     return this.#deferred.haveRows(keys, (others) => {
       const rows = this.writes.overlay(others, (missing) => {
@@ -299,22 +320,30 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     const known = table && this.knownRows?.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return known;
+    const values = this.#readKeys(keys, table, false);
+    // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
+    const key = keys.length === 1 && this.#advisor !== undefined ? keys[0] : undefined;
+    if (key === undefined) return values;
+    return thenMaybe(values, (found) => {
+      this.keepRow(key, found[0], table, undefined);
+      return found;
+    });
+  }
+
+  #readKeys(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    isVersioned: boolean,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     const fences = this.fences.fencesToCheck(table);
     const byRead = (): MaybePromise<Timestamp | undefined> =>
-      this.#takeSnapshotByRead(keys, fences);
+      this.#takeSnapshotByRead(keys, fences, isVersioned);
     return thenMaybe(this.#readTs(byRead), (readTs) => {
       const ts = isBroken('TXN-2') ? this.#services.hlc.read() : readTs;
       const options = this.#sendOptions();
       const check = (reply: RangeReply): void => this.check(reply);
       const reads = this.#followerReads;
-      const values = getKeys(this.#services, keys, { options, reads, ts, fences, check });
-      // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
-      const key = keys.length === 1 && this.#advisor !== undefined ? keys[0] : undefined;
-      if (key === undefined) return values;
-      return thenMaybe(values, (found) => {
-        this.keepRow(key, found[0], table, undefined);
-        return found;
-      });
+      return getKeys(this.#services, keys, { options, reads, ts, fences, isVersioned, check });
     });
   }
 
@@ -325,12 +354,20 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   #takeSnapshotByRead(
     keys: readonly Key[],
     fences: readonly TableFence[],
+    isVersioned: boolean,
   ): MaybePromise<Timestamp | undefined> {
     const [first] = keys;
     if (first === undefined) return undefined;
     const range = this.#services.router.find(first);
     if (!spanHasAll(range, keys)) return undefined;
-    const request = { kind: 'get', keys, ts: TS_ZERO, fences, openedBy: undefined } as const;
+    const request = {
+      kind: 'get',
+      keys,
+      ts: TS_ZERO,
+      fences,
+      openedBy: undefined,
+      isVersioned,
+    } as const;
     return this.#followerReads.open(range, request, this.#sendOptions());
   }
 

@@ -58,6 +58,7 @@ const RUN = 5;
 const SCAN = 6;
 const REVALIDATE = 7;
 const RESOLVE = 8;
+const GET_VERSIONED = 9;
 
 /** Scan modes. Releases that do not know `FORWARD_PACKED` treat it as `FORWARD`. */
 const FORWARD = 0;
@@ -90,7 +91,7 @@ function renamed(body: unknown, names: ReadonlyMap<string, string>): unknown {
 export function writeRequest(out: ByteWriter, request: RangeRequest): void {
   switch (request.kind) {
     case 'get':
-      out.u8(GET);
+      out.u8(request.isVersioned === true ? GET_VERSIONED : GET);
       writeRoute(out, request);
       out.f64(request.ts);
       writeKeys(out, request.keys);
@@ -150,13 +151,25 @@ export function readRequest(reader: ByteReader): RangeRequest {
   const rangeId = reader.varint();
   const generation = reader.varint();
   switch (tag) {
-    case GET: {
+    case GET:
+    case GET_VERSIONED: {
       const ts = readTs(reader);
       const keys = readKeys(reader);
       const fences = readFences(reader);
       const openedBy = readOpenedBy(reader);
       const reservation = readReservation(reader);
-      return { kind: 'get', rangeId, generation, ts, keys, fences, openedBy, reservation };
+      const isVersioned = tag === GET_VERSIONED || undefined;
+      return {
+        kind: 'get',
+        rangeId,
+        generation,
+        ts,
+        keys,
+        fences,
+        openedBy,
+        reservation,
+        isVersioned,
+      };
     }
     case LOCK:
       return readLock(reader, rangeId, generation);

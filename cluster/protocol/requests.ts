@@ -62,6 +62,11 @@ export interface GetRequest extends Routed {
   readonly reservation?: Reservation | undefined;
   /** See `KvClient.latestGets`. It is not encoded, so a leader on another node serves an ordinary latest read. */
   readonly isNonTransactional?: boolean | undefined;
+  /**
+   * Asks for values that include their commit timestamps (versioned-values.ts). It is sent only from cluster version
+   * `SINCE.coordination`.
+   */
+  readonly isVersioned?: boolean | undefined;
 }
 
 /**

@@ -24,6 +24,8 @@ import type {
   ScanRequest,
   Unrouted,
 } from '../protocol/requests.ts';
+import { encodeVersioned } from '../protocol/versioned-values.ts';
+import { run, wait, type Steps } from '../../src/base/steps.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Replica } from './replica.ts';
 
@@ -38,12 +40,13 @@ export interface ReadAt {
 
 export function keysAt(
   replica: Replica,
-  { keys, fences }: Unrouted<GetRequest>,
+  { keys, fences, isVersioned }: Unrouted<GetRequest>,
   at: ReadAt,
 ): MaybePromise<RangeReply> {
   const mismatch = replica.fences.mismatch(fences, at.ts);
   const reply = thenMaybe(mismatch, (other): MaybePromise<RangeReply> => {
     if (other !== undefined) return { kind: 'schemaMismatch', ...other };
+    if (isVersioned === true) return run(versionsOf(replica.host.mvcc, keys, at));
     return valuesOf(replica, keys, at);
   });
   return ifStillReadable(replica, at.ts, reply);
@@ -115,6 +118,19 @@ export function rowsAround(key: Key, range: Span): Span | undefined {
   const part = index ? intersectSpans(prefixSpan(index), range) : undefined;
   const rows = part && withoutFence(part, range.start);
   return rows !== undefined && spanContains(rows, key) ? rows : undefined;
+}
+
+function* versionsOf(
+  mvcc: Mvcc,
+  keys: readonly Key[],
+  { ts, closedBehind }: ReadAt,
+): Steps<RangeReply> {
+  const values: (Uint8Array | undefined)[] = [];
+  for (const key of keys) {
+    const version = yield* wait(mvcc.versionAt(key, ts));
+    values.push(version?.value && encodeVersioned(version.value, version.ts));
+  }
+  return { kind: 'values', values, closedBehind };
 }
 
 function valuesOf(replica: Replica, keys: readonly Key[], at: ReadAt): MaybePromise<RangeReply> {

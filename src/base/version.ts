@@ -17,4 +17,6 @@ export const SINCE = {
   dependencyGraph: 4,
   /** An older leader serves no feeds, and would collect the history that a protection keeps. */
   feeds: 4,
+  /** An older node reads no commit timestamps, expires no leases, and would write to a fenced table without a token. */
+  coordination: 4,
 } as const;

@@ -27,6 +27,7 @@ import type {
   KvMark,
   KvReads,
   KvRow,
+  KvVersion,
   LockedRow,
   LockOptions,
   NewFence,
@@ -174,6 +175,16 @@ export class LocalTxn implements SessionTxn, LockOwner {
     filter?: ReadFilter,
   ): MaybePromise<(Uint8Array | undefined)[]> {
     return this.#kv.answer(() => keys.map((k) => this.#get(k, table, filter)));
+  }
+
+  getVersions(keys: readonly Key[], table: TableFence): MaybePromise<(KvVersion | undefined)[]> {
+    return this.#kv.answer(() =>
+      keys.map((k) => {
+        const value = this.#get(k, table);
+        const ts = this.wrote(k) ? undefined : this.#kv.read(k, this.#snapshot())?.ts;
+        return value && { value, ts };
+      }),
+    );
   }
 
   /** Returns a view that shares this transaction's snapshot and read set, but sees only the writes made so far. */

@@ -278,14 +278,17 @@ export class LocalKv implements KvClient, LocalStore {
       return false;
     }
     // After a serialization conflict, return false so that the caller retries in an ordinary transaction.
-    const isDone = (): boolean => true;
+    const isDone = (ts: Timestamp): boolean => {
+      program.onCommitted?.(ts);
+      return true;
+    };
     const hasLost = (error: unknown): boolean => {
       if (error instanceof KvError && error.code === 'conflict') return false;
       throw error;
     };
     try {
       const committing = txn.commit();
-      return committing instanceof Promise ? committing.then(isDone, hasLost) : true;
+      return committing instanceof Promise ? committing.then(isDone, hasLost) : isDone(committing);
     } catch (error) {
       return hasLost(error);
     }

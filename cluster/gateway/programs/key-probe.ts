@@ -23,6 +23,10 @@ export class KeyProbe extends ProgramTxn implements KvTxn {
     return this.getMany(keys);
   }
 
+  override getVersions(keys: readonly Key[]): Promise<never> {
+    return this.getMany(keys);
+  }
+
   lock(keys: readonly Key[]): Promise<never> {
     this.keys.push(...keys);
     return suspendForever();

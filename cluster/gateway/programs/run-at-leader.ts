@@ -148,6 +148,7 @@ function done(
   { ts, result }: Pick<CommittedReply, 'ts' | 'result'>,
 ): MaybePromise<boolean> {
   services.env.counters.txnsOnePhase++;
+  program.onCommitted?.(ts);
   // A program that ran on this node has kept its result.
   if (program.hasResult !== true || request.program === program) return true;
   if (result === undefined) return recoverResult(services, program, ts).then(() => true);

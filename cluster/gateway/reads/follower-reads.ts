@@ -237,7 +237,10 @@ export class FollowerReads {
 
 /** Returns whether two requests read the same data, ignoring their timestamps. */
 function isSame(one: SnapshotRead, other: SnapshotRead): boolean {
-  if (one.kind === 'get') return other.kind === 'get' && one.keys === other.keys;
+  if (one.kind === 'get') {
+    if (other.kind !== 'get' || one.keys !== other.keys) return false;
+    return (one.isVersioned === true) === (other.isVersioned === true);
+  }
   if (other.kind === 'get') return false;
   // A reply may contain decoded columns instead of rows, which only the scan that asked for them can read.
   if (one.decodedOf !== other.decodedOf) return false;

@@ -18,6 +18,7 @@ import { MOVED_PAUSE_MS, MOVES_MAX } from '../txn-services.ts';
 export interface RangeGets {
   readonly ts: Timestamp;
   readonly fences: readonly TableFence[];
+  readonly isVersioned: boolean;
   readonly options: SendOptions;
   readonly reads: FollowerReads;
   /** Throws if the reply is an error, such as a schema mismatch or a snapshot that is too old. */
@@ -34,8 +35,8 @@ export function getKeys(
   if (first === undefined) return [];
   const descriptor = services.router.find(first);
   if (!spanHasAll(descriptor, keys)) return getAcrossRanges(services, keys, gets);
-  const { ts, fences, options, reads, check } = gets;
-  const reply = reads.send(descriptor, { kind: 'get', keys, ts, fences }, options);
+  const { ts, fences, isVersioned, options, reads, check } = gets;
+  const reply = reads.send(descriptor, { kind: 'get', keys, ts, fences, isVersioned }, options);
   return thenMaybe(reply, (answer) => {
     check(answer);
     if (answer.kind === 'values') return answer.values;
@@ -46,7 +47,7 @@ export function getKeys(
 async function getAcrossRanges(
   { router, env }: Pick<TxnServices, 'router' | 'env'>,
   keys: readonly Key[],
-  { ts, fences, options, reads, check }: RangeGets,
+  { ts, fences, isVersioned, options, reads, check }: RangeGets,
 ): Promise<(Uint8Array | undefined)[]> {
   const found = new Map<Key, Uint8Array | undefined>();
   let left = [...new Set(keys)];
@@ -55,7 +56,7 @@ async function getAcrossRanges(
     if (first === undefined) break;
     const descriptor = router.find(first);
     const here = left.filter((key) => descriptor.start <= key && key < descriptor.end);
-    const request = { kind: 'get', keys: here, ts, fences } as const;
+    const request = { kind: 'get', keys: here, ts, fences, isVersioned } as const;
     const answer = await reads.send(descriptor, request, options);
     check(answer);
     if (answer.kind === 'values') {

@@ -347,7 +347,8 @@ export class RangeRouter {
 function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): RangeRequest {
   switch (request.kind) {
     case 'get': {
-      const { kind, keys, ts, fences, openedBy, reservation, isNonTransactional } = request;
+      const { kind, keys, ts, fences, openedBy, reservation, isNonTransactional, isVersioned } =
+        request;
       return {
         kind,
         rangeId,
@@ -358,6 +359,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         openedBy,
         reservation,
         isNonTransactional,
+        isVersioned,
       } satisfies Required<GetRequest>;
     }
     case 'scan':

@@ -18,8 +18,14 @@ import { isPromise } from '../../../src/base/maybe-promise.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../../src/base/span.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
-import type { KvTxn, LockOptions, LockedRow, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { TS_MAX, type Timestamp } from '../../../src/base/timestamp.ts';
+import type {
+  KvTxn,
+  KvVersion,
+  LockOptions,
+  LockedRow,
+  TableFence,
+} from '../../../src/base/kv/kv-client.ts';
 import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
 import { ProgramTxn, notInProgram, suspendForever } from '../../../src/base/kv/program-txn.ts';
 import type { Write } from '../../protocol/requests.ts';
@@ -78,6 +84,20 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     const rows = this.lock(keys, table);
     return isPromise(rows) ? suspendForever() : rows.map((row) => row.value);
+  }
+
+  override getVersions(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    for (const key of keys) {
+      this.#check(key, table);
+      if (this.#isBlocked(key)) return suspendForever();
+    }
+    return keys.map((key) => {
+      const { value, ts } = this.#newest(key) ?? {};
+      return value ? { value, ts } : undefined;
+    });
   }
 
   lock(
@@ -154,11 +174,15 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
   }
 
   #read(key: Key): Uint8Array | undefined {
-    for (const write of this.#writes) if (write.key === key) return write.value ?? undefined;
+    return this.#newest(key)?.value ?? undefined;
+  }
+
+  #newest(key: Key): { value: Uint8Array | null | undefined; ts?: Timestamp } | undefined {
+    for (const write of this.#writes) if (write.key === key) return write;
     const { pending } = this.#leader;
     const inFlight = pending.size === 0 ? undefined : pending.inFlight(key);
-    if (inFlight !== undefined && 'value' in inFlight) return inFlight.value ?? undefined;
-    return this.#replica.host.mvcc.newest(key)?.value;
+    if (inFlight !== undefined && 'value' in inFlight) return inFlight;
+    return this.#replica.host.mvcc.newest(key);
   }
 
   /**

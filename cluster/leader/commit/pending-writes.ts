@@ -6,6 +6,7 @@
  * This state is only in the leader's memory, and is rebuilt from the prepare records when a term begins. All methods
  * are synchronous.
  */
+import { must } from '../../../src/base/assert.ts';
 import { lowerBound } from '../../../src/base/collections/sorted-map.ts';
 import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
 import type { AttemptId, TxnId } from '../../../src/base/ids.ts';
@@ -47,7 +48,9 @@ export interface PendingCommit {
  * The pending state of a key: the value that the last one-phase commit in flight writes, or a `holder` that must be
  * waited for before the value is known.
  */
-export type InFlight = { readonly value: Uint8Array | null } | { readonly holder: PendingCommit };
+export type InFlight =
+  | { readonly value: Uint8Array | null; readonly ts: Timestamp }
+  | { readonly holder: PendingCommit };
 
 export class PendingWrites {
   readonly #byKey = new ChurnMap<Key, PendingCommit[]>();
@@ -189,13 +192,15 @@ export class PendingWrites {
     }
     const list = this.#byKey.get(key);
     if (list === undefined) return undefined;
-    let last: Write | undefined;
-    for (const holder of list) {
-      if (holder.writes === undefined) return { holder };
+    const undecided = list.find(({ writes }) => writes === undefined);
+    if (undecided !== undefined) return { holder: undecided };
+    for (let i = list.length - 1; i >= 0; i--) {
+      const { writes = NO_WRITES, ts } = must(list[i]);
       // A commit may have only locked the key, or may be applied already. It then has no write for the key here.
-      last = writeOf(holder.writes, key) ?? last;
+      const write = writeOf(writes, key);
+      if (write !== undefined) return { value: write.value, ts };
     }
-    return last;
+    return undefined;
   }
 
   /**

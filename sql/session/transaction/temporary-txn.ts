@@ -20,6 +20,7 @@ import type {
   KvKeySet,
   KvMark,
   KvReads,
+  KvVersion,
   LeaderReads,
   LockOptions,
   LockedRow,
@@ -80,6 +81,16 @@ export class TemporaryTxn implements SessionTxn {
   getMany(keys: readonly Key[], table: Fence, filter?: ReadFilter): MaybePromise<readonly Value[]> {
     if (!isTemporaryTable(table)) return this.#txn.getMany(keys, table, filter);
     return keys.map((key) => this.#store.rows.get(key));
+  }
+
+  /** The rows of a temporary table have no commit timestamps. */
+  getVersions(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    if (!isTemporaryTable(table)) return this.#txn.getVersions(keys, table);
+    const values = keys.map((key) => this.#store.rows.get(key));
+    return values.map((value) => value && { value, ts: undefined });
   }
 
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {

@@ -37,6 +37,13 @@ export interface KvRow {
   readonly value: Uint8Array;
 }
 
+/** The value of a row, with the time at which it was written. */
+export interface KvVersion {
+  readonly value: Uint8Array;
+  /** The commit timestamp. Undefined for a write of the reading transaction itself, which has none yet. */
+  readonly ts: Timestamp | undefined;
+}
+
 /**
  * Identifies the table that a request accesses, and the schema version that the request was planned with. The leader
  * checks the version against the table's schema fence (TXN-3, TXN-4, TXN-7).
@@ -252,6 +259,14 @@ export interface KvTxn {
     filter?: ReadFilter,
   ): MaybePromise<readonly (Uint8Array | undefined)[]>;
   /**
+   * Reads several keys like `getMany`, with their commit timestamps. Any write to such a key is a conflict, even if it
+   * leaves the value unchanged. It requires the cluster version `SINCE.coordination`.
+   */
+  getVersions(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (KvVersion | undefined)[]>;
+  /**
    * Checks which keys have a row at the snapshot, overlaid with the transaction's own writes. For a row that exists,
    * only an existence check is added to the read set (TXN-18). A concurrent update of the row is then no conflict, but
    * a delete is.
@@ -440,6 +455,8 @@ export interface RowProgram {
    * result of the run that committed.
    */
   readonly hasResult?: boolean;
+  /** Receives the commit timestamp before `runAtLeader` returns true. */
+  onCommitted?(ts: Timestamp): void;
   /** Takes over the result of a run on another node. */
   setResult?(bytes: Uint8Array): void;
   /** Like `run`, but uses only what `encode` sends, and cannot be canceled. It recovers a result that was lost. */

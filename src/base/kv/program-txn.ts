@@ -3,7 +3,7 @@
  * operations throw, and the statement then runs in an ordinary transaction instead. Subclasses implement point reads,
  * locks and writes.
  */
-import type { SkipLockedResult, KvCursor, KvMark, TableFence } from './kv-client.ts';
+import type { SkipLockedResult, KvCursor, KvMark, KvVersion, TableFence } from './kv-client.ts';
 import { KvError } from './kv-errors.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { Key } from '../span.ts';
@@ -11,6 +11,13 @@ import type { Timestamp } from '../timestamp.ts';
 
 export abstract class ProgramTxn {
   haveRows(_keys: readonly Key[], _table: TableFence): MaybePromise<readonly boolean[]> {
+    return notInProgram();
+  }
+
+  getVersions(
+    _keys: readonly Key[],
+    _table: TableFence,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
     return notInProgram();
   }
 

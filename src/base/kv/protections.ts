@@ -6,6 +6,7 @@
  * disk is nearly full. A reader that needs the collected versions then gets `too_old`, and never a gap. A lost
  * protection is listed for one more `--feed-retention`.
  */
+import type { Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 
 export interface Protection {
@@ -21,8 +22,11 @@ export interface Protections {
   /**
    * Creates the owner's protection, or replaces a lost one. A live one keeps its older timestamp. Returns a current
    * timestamp from which all history is kept.
+   *
+   * With `span`, it covers only the ranges that overlap the span, and no automatic split cuts the span. The owner
+   * should split at both ends first, because a merge with another range can raise the GC threshold.
    */
-  protect(owner: string, signal: AbortSignal): Promise<Timestamp>;
+  protect(owner: string, signal: AbortSignal, span?: Span): Promise<Timestamp>;
   /**
    * Gives up the history below `ts`, and restarts the count toward `--feed-retention`. The protected timestamp never
    * falls. Returns false if the protection is lost or does not exist.
