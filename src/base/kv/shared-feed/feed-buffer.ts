@@ -1,0 +1,153 @@
+/**
+ * Reads one feed continuously, and keeps its most recent transactions. A change wakes only the waiters whose span
+ * contains its key. Waiters for a single key are found by a lookup, and those for equal spans by one comparison.
+ */
+import { must } from '../../assert.ts';
+import { keyAfter, spanContains, type Key, type Span } from '../../span.ts';
+import { maxTimestamp, TS_MAX, type Timestamp } from '../../timestamp.ts';
+import type { ChangeBatch, KeyedChange, SourcePorts } from './change-source.ts';
+
+export interface Waiter {
+  readonly span: Span;
+  /** The waiter is also woken when the buffer is resolved at this timestamp. */
+  readonly wakeTs: Timestamp;
+  /** Called once. The span has had no change from the start of the wait up to `unchangedUpTo`. */
+  wake(unchangedUpTo: Timestamp, error?: Error): void;
+}
+
+interface Group {
+  readonly span: Span;
+  readonly waiters: Set<Waiter>;
+}
+
+export class FeedBuffer<C extends KeyedChange> {
+  /** The buffer has all changes in `(floor, resolved]`. */
+  floor: Timestamp;
+  resolved: Timestamp;
+  readonly #ports: SourcePorts<C>;
+  readonly #closing = new AbortController();
+  /** In the feed's order. It may end with a part of a transaction above `resolved`. */
+  #changes: C[] = [];
+  #bytes = 0;
+  readonly #byKey = new Map<string, Group>();
+  readonly #bySpan = new Map<string, Group>();
+  readonly #byTime = new Set<Waiter>();
+
+  constructor(ports: SourcePorts<C>, after: Timestamp) {
+    this.#ports = ports;
+    this.floor = this.resolved = after;
+    this.#run().catch((error: unknown) => this.close(error as Error));
+  }
+
+  get isOpen(): boolean {
+    return !this.#closing.signal.aborted;
+  }
+
+  /** Returns the whole transactions of a span above `after`, which must not be below the floor. */
+  read(span: Span, after: Timestamp): ChangeBatch<C> {
+    const changes: C[] = [];
+    for (let at = this.#firstAbove(after); at < this.#changes.length; at++) {
+      const change = must(this.#changes[at]);
+      if (change.ts > this.resolved) break;
+      if (spanContains(span, change.key)) changes.push(change);
+    }
+    return { changes, resolved: maxTimestamp(after, this.resolved) };
+  }
+
+  /** Begins a wait. The waiter must have read everything up to `resolved` in the same synchronous step. */
+  add(waiter: Waiter): void {
+    const { span } = waiter;
+    const [groups, name] = this.#placeOf(span);
+    const group = groups.get(name) ?? { span, waiters: new Set() };
+    groups.set(name, group);
+    group.waiters.add(waiter);
+    if (waiter.wakeTs < TS_MAX) this.#byTime.add(waiter);
+  }
+
+  /** Ends a wait now. It does nothing if the waiter has already been woken. */
+  wake(waiter: Waiter, unchangedUpTo = this.resolved, error?: Error): void {
+    const [groups, name] = this.#placeOf(waiter.span);
+    const waiters = groups.get(name)?.waiters;
+    if (waiters?.delete(waiter) !== true) return;
+    if (waiters.size === 0) groups.delete(name);
+    this.#byTime.delete(waiter);
+    waiter.wake(unchangedUpTo, error);
+  }
+
+  close(error?: Error): void {
+    if (!this.isOpen) return;
+    this.#closing.abort();
+    this.#changes = [];
+    this.#wakeAll(this.resolved, error);
+  }
+
+  async #run(): Promise<void> {
+    const source = await this.#ports.open(this.floor, this.#closing.signal);
+    try {
+      while (this.isOpen) this.#append(await source.next());
+    } finally {
+      source.close();
+    }
+  }
+
+  #append({ changes, resolved }: ChangeBatch<C>): void {
+    if (!this.isOpen) return;
+    const before = this.resolved;
+    for (const change of changes) {
+      // The beginning of a transaction that is larger than the buffer has been evicted already.
+      if (change.ts <= this.floor) continue;
+      this.#changes.push(change);
+      this.#bytes += this.#ports.sizeOf(change);
+    }
+    this.resolved = maxTimestamp(before, resolved);
+    for (let at = this.#firstAbove(before); at < this.#changes.length; at++) {
+      const { key, ts } = must(this.#changes[at]);
+      if (ts > this.resolved) break;
+      this.#wakeWaitersFor(key, before);
+    }
+    for (const waiter of this.#byTime) if (waiter.wakeTs <= this.resolved) this.wake(waiter);
+    if (this.#bytes > this.#ports.bufferBytes) this.#evict();
+  }
+
+  #wakeWaitersFor(key: Key, unchangedUpTo: Timestamp): void {
+    for (const waiter of this.#byKey.get(key)?.waiters ?? []) this.wake(waiter, unchangedUpTo);
+    for (const { span, waiters } of this.#bySpan.values()) {
+      if (spanContains(span, key)) for (const waiter of waiters) this.wake(waiter, unchangedUpTo);
+    }
+  }
+
+  /** Drops the oldest transactions, down to half of the limit, so that the array is seldom copied. */
+  #evict(): void {
+    let count = 0;
+    for (const change of this.#changes) {
+      if (this.#bytes <= this.#ports.bufferBytes / 2 && change.ts > this.floor) break;
+      this.#bytes -= this.#ports.sizeOf(change);
+      this.floor = change.ts;
+      count++;
+    }
+    this.#changes = this.#changes.slice(count);
+    // The waiters have not been compared with an unfinished transaction, so they have to read it themselves.
+    if (this.floor > this.resolved) this.#wakeAll(this.resolved);
+  }
+
+  #wakeAll(unchangedUpTo: Timestamp, error?: Error): void {
+    for (const { waiters } of [...this.#byKey.values(), ...this.#bySpan.values()]) {
+      for (const waiter of waiters) this.wake(waiter, unchangedUpTo, error);
+    }
+  }
+
+  #placeOf({ start, end }: Span): [groups: Map<string, Group>, name: string] {
+    if (end === keyAfter(start)) return [this.#byKey, start];
+    return [this.#bySpan, `${start.length} ${start}${end}`];
+  }
+
+  #firstAbove(ts: Timestamp): number {
+    let low = 0;
+    for (let high = this.#changes.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if (must(this.#changes[middle]).ts <= ts) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}

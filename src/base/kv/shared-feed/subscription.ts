@@ -1,0 +1,126 @@
+/** One subscriber's position in a shared feed. It reads from the shared buffer, or from a private feed while behind. */
+import type { Slots } from '../../slots.ts';
+import { spanContains, type Span } from '../../span.ts';
+import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../timestamp.ts';
+import { KvError } from '../kv-errors.ts';
+import type { ChangeBatch, ChangeSource, KeyedChange, SourcePorts } from './change-source.ts';
+import type { FeedBuffer, Waiter } from './feed-buffer.ts';
+import { PrivateFeed } from './private-feed.ts';
+
+export interface SubscriptionHost<C extends KeyedChange> {
+  readonly ports: SourcePorts<C>;
+  readonly privateFeeds: Slots;
+  /** Returns the open buffer. A new one starts near `position`. */
+  buffer(position: Timestamp): FeedBuffer<C>;
+  onClose(subscription: Subscription<C>): void;
+}
+
+export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
+  readonly #host: SubscriptionHost<C>;
+  readonly #span: Span;
+  /** Every change at or below this timestamp has been delivered. */
+  #position: Timestamp;
+  /** The number of delivered changes above `#position`, and how many of them a reopened feed has yet to skip. */
+  #deliveredAbove = 0;
+  #toSkip = 0;
+  /** The timestamp of those changes. */
+  #unfinishedTs = TS_MAX;
+  #private: PrivateFeed<C> | undefined;
+  #wakeTs = TS_MAX;
+  /** Ends the current wait. */
+  #interrupt: (() => void) | undefined;
+  #error: Error | undefined;
+
+  constructor(host: SubscriptionHost<C>, span: Span, after: Timestamp) {
+    this.#host = host;
+    this.#span = span;
+    this.#position = after;
+  }
+
+  /**
+   * Waits until the span has changes, or until `wakeAt` applies. Calls must not overlap. It throws what the feed throws,
+   * such as `too_old`, and `cancelled` after `close`. The subscription is unusable after an error.
+   */
+  async next(): Promise<ChangeBatch<C>> {
+    for (;;) {
+      if (this.#error !== undefined) throw this.#error;
+      const buffer = this.#host.buffer(this.#position);
+      const isBehind = this.#position < buffer.floor || this.#deliveredAbove > 0;
+      const changes = isBehind ? this.#readPrivate() : this.#readShared(buffer);
+      const isDue = this.#position >= this.#wakeTs;
+      if (isDue) this.#wakeTs = TS_MAX;
+      if (isDue || (changes !== undefined && changes.length > 0))
+        return { changes: changes ?? [], resolved: this.#position };
+      if (!isBehind) await this.#waitForShared(buffer);
+      else if (changes === undefined) await this.#waitForPrivate();
+    }
+  }
+
+  /** Makes the pending or a later call of `next` return once `resolved` has reached `ts`, even without changes. */
+  wakeAt(ts: Timestamp): void {
+    this.#wakeTs = minTimestamp(this.#wakeTs, ts);
+    this.#interrupt?.();
+  }
+
+  close(): void {
+    this.#error ??= new KvError('cancelled', 'the feed was closed');
+    this.#private?.close();
+    this.#interrupt?.();
+    this.#host.onClose(this);
+  }
+
+  #readShared(buffer: FeedBuffer<C>): readonly C[] {
+    this.#private?.close();
+    this.#private = undefined;
+    const { changes, resolved } = buffer.read(this.#span, this.#position);
+    this.#position = resolved;
+    return changes;
+  }
+
+  /** Returns undefined if no batch has arrived. */
+  #readPrivate(): readonly C[] | undefined {
+    if (this.#private?.isOpen !== true) {
+      const { ports, privateFeeds: slots } = this.#host;
+      const onReady = (): void => this.#interrupt?.();
+      const options = { slots, span: this.#span, after: this.#position, onReady };
+      this.#private = new PrivateFeed(ports, options);
+      this.#toSkip = this.#deliveredAbove;
+    }
+    const batch = this.#private.take();
+    if (batch === undefined) return undefined;
+    const inSpan = batch.changes.filter(({ key }) => spanContains(this.#span, key));
+    const changes = inSpan.slice(this.#toSkip);
+    this.#toSkip -= inSpan.length - changes.length;
+    this.#position = maxTimestamp(this.#position, batch.resolved);
+    if (this.#position >= this.#unfinishedTs) this.#deliveredAbove = 0;
+    for (const { ts } of changes) {
+      if (ts <= this.#position) continue;
+      this.#unfinishedTs = ts;
+      this.#deliveredAbove++;
+    }
+    return changes;
+  }
+
+  #waitForPrivate(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#interrupt = resolve;
+      this.#private?.request();
+    });
+  }
+
+  #waitForShared(buffer: FeedBuffer<C>): Promise<void> {
+    return new Promise((resolve) => {
+      const waiter: Waiter = {
+        span: this.#span,
+        wakeTs: this.#wakeTs,
+        wake: (unchangedUpTo, error) => {
+          this.#position = maxTimestamp(this.#position, unchangedUpTo);
+          this.#error ??= error;
+          resolve();
+        },
+      };
+      this.#interrupt = () => buffer.wake(waiter);
+      buffer.add(waiter);
+    });
+  }
+}
