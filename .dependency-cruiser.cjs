@@ -25,6 +25,7 @@ const SQL_LAYERS = [
   'optimize',
   'exec',
   'feed',
+  'coord',
   'plan',
   'ddl',
   'pg-catalog',

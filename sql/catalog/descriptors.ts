@@ -277,6 +277,8 @@ export interface TableDescriptor extends Owned, NamesRelations {
   readonly primary: IndexDescriptor;
   /** If false, `primary` is keyed by the hidden row id. */
   readonly hasPrimaryKey: boolean;
+  /** OID of the extension that the table belongs to. */
+  readonly extensionOid?: number | undefined;
   readonly indexes: readonly IndexDescriptor[];
   readonly checks: readonly CheckDescriptor[];
   readonly foreignKeys: readonly ForeignKeyDescriptor[];

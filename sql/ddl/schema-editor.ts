@@ -116,8 +116,11 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *write(given: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
     const { catalog, txn, lock, unsettled } = this.ports;
     yield* this.ports.yieldIfDue();
+    const { extensionOid } = this.ports;
+    const isMember = extensionOid !== undefined && given.kind === 'table';
+    const owned = isMember ? { ...given, extensionOid } : given;
     const changed =
-      given.kind === 'table' ? yield* withOids(given, () => this.newObjectId(given.schema)) : given;
+      owned.kind === 'table' ? yield* withOids(owned, () => this.newObjectId(owned.schema)) : owned;
     const { id, version } = changed;
     const before = yield* catalog.descriptorInTxn(id);
     const known = before?.kind === 'table' ? before : undefined;

@@ -48,6 +48,8 @@ export interface SchemaPorts {
   readonly rows: SchemaRows;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
+  /** Set while an extension's script runs. The objects that the script creates become members of the extension. */
+  readonly extensionOid?: number | undefined;
   /**
    * Tables in inheritance trees whose changes have not been propagated to their children yet. Maps each table id to the
    * descriptor before the change. See inheritance-propagation.ts.

@@ -157,6 +157,8 @@ export const SQLSTATE = {
   OBJECT_IN_USE: '55006',
   CANT_CHANGE_RUNTIME_PARAM: '55P02',
   LOCK_NOT_AVAILABLE: '55P03',
+  /** Quorate's own code: a fencing token is missing, or its lock has been released. */
+  STALE_FENCING_TOKEN: '55Q01',
 
   QUERY_CANCELED: '57014',
   ADMIN_SHUTDOWN: '57P01',

@@ -7,7 +7,7 @@ import { bodyOf } from './compile-plpgsql.ts';
 /** Returns every node of the routine's syntax trees once. Throws if the body has a syntax error. */
 export function nodesOf(routine: RoutineDescriptor): readonly object[] {
   const hasText = routine.word === 'function' || routine.word === 'procedure';
-  if (!hasText) return [];
+  if (!hasText || routine.language === 'internal') return [];
   return nodesIn(routine.language === 'sql' ? statementsOf(routine) : bodyOf(routine));
 }
 

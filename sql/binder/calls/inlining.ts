@@ -167,6 +167,7 @@ const expressions = new WeakMap<RoutineDescriptor, Expr | undefined>();
 
 /** Returns the single expression of a routine's body, or undefined if the body is more than that. */
 function expressionOf(routine: RoutineDescriptor): Expr | undefined {
+  if (routine.language === 'internal') return undefined;
   if (!expressions.has(routine)) {
     const only = routine.language === 'sql' ? onlyStatement(routine) : onlyReturned(routine);
     expressions.set(routine, only && onlyExpression(only.parsed.statement));

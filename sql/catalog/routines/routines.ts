@@ -55,7 +55,8 @@ export interface RoutineDescriptor extends Owned, Derivation {
   /** The result type. It is `record` if there are several output parameters. */
   readonly result: SqlType;
   readonly returnsSet: boolean;
-  readonly language: 'sql' | 'plpgsql';
+  /** Only an extension creates `internal` routines. Their body names an implementation in the server. */
+  readonly language: 'sql' | 'plpgsql' | 'internal';
   readonly body: string;
   /** For a standard body, the search path at creation time. It is used if `resolved` is absent. */
   readonly standardPath?: string | undefined;

@@ -52,6 +52,7 @@ export class TableBuilder {
     readonly version: number;
     readonly comment: string | undefined;
     readonly namedRelations: TableDescriptor['namedRelations'];
+    readonly extensionOid: number | undefined;
   };
   readonly #owned: Owned;
   columns: ColumnDescriptor[];
@@ -74,8 +75,8 @@ export class TableBuilder {
 
   private constructor(table: TableDescriptor, version: number) {
     this.id = table.id;
-    const { schema, name, comment, namedRelations } = table;
-    this.#base = { schema, name, version, comment, namedRelations };
+    const { schema, name, comment, namedRelations, extensionOid } = table;
+    this.#base = { schema, name, version, comment, namedRelations, extensionOid };
     this.#owned = { owner: table.owner, acl: table.acl };
     this.columns = [...table.columns];
     this.primary = table.primary;

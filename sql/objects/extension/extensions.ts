@@ -2,6 +2,7 @@
  * CREATE and DROP EXTENSION. All supported extensions are built in. The catalog records which ones are installed,
  * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it.
  */
+import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
@@ -10,6 +11,7 @@ import { ownedObject } from '../../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import { COORD } from '../../coord/coord-schema.ts';
 import { dropAll } from '../../ddl/drop.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -22,6 +24,7 @@ import {
   PG_STAT_STATEMENTS,
   setStatementStatsEnabled,
 } from './stat-statements-extension.ts';
+import { installCoord, type ExtensionScripts } from './coord-extension.ts';
 import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
 
@@ -35,6 +38,7 @@ export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
   ['btree_gin', { version: '1.3', comment: 'support for indexing common datatypes in GIN' }],
   ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
   ['citext', { version: '1.6', comment: 'data type for case-insensitive character strings' }],
+  [COORD, { version: '1.0', comment: 'watches, leases, locks with fencing, and the keys of etcd' }],
   ['hstore', { version: '1.8', comment: 'data type for sets of key-value pairs' }],
   [
     PG_STAT_STATEMENTS,
@@ -66,6 +70,7 @@ const ALWAYS_INSTALLED = 'plpgsql';
 export function* createExtension(
   editor: SchemaEditor,
   { name, version, schema, ifNotExists }: CreateExtension,
+  scripts?: ExtensionScripts,
 ): Steps<void> {
   const { catalog, user } = editor.ports;
   const known = EXTENSIONS.get(name);
@@ -106,6 +111,7 @@ export function* createExtension(
   yield* invalidateOverloads(editor, name);
   if (name === PG_STAT_STATEMENTS)
     yield* installStatStatements(editor, { name, schema: home, oid });
+  if (name === COORD) yield* installCoord(editor, { name, schema: home, oid }, must(scripts));
   yield* catalog.writeComment({ catalog: CLASS.extension, object: oid, text: known.comment });
   if (user.oid === BOOTSTRAP) return;
   const roles = yield* editor.rolesInTxn();

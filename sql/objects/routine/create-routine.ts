@@ -144,11 +144,11 @@ function bodyOf(
   const said = options.find((option) => option.kind === 'language')?.value;
   const language = said ?? (standardBody === undefined ? undefined : 'sql');
   if (language === undefined) throw invalidDefinition('no language specified');
-  if (language === 'c' || language === 'internal') {
+  if (language === 'c' || (language === 'internal' && ports.extensionOid === undefined)) {
     const hint = 'Write the function in SQL or PL/pgSQL.';
     throw notSupported(`functions in language ${language} are not supported`, hint);
   }
-  if (language !== 'sql' && language !== 'plpgsql') {
+  if (language !== 'sql' && language !== 'plpgsql' && language !== 'internal') {
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `language "${language}" does not exist`);
   }
   if (standardBody !== undefined) {

@@ -46,6 +46,7 @@ import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.
 import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
+import { coordFunction } from '../coord/all-functions.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import { isStatementError } from '../../exec/triggers/trigger-host.ts';
@@ -164,6 +165,11 @@ export class RoutineRunner implements SessionRoutines {
     const routine = id === ANONYMOUS_ID ? call.routine : yield* this.#currentVersionOf(id, name);
     // Without an ACL, every role has EXECUTE.
     if (routine.acl !== undefined) yield* this.#requireExecutePrivilege(routine);
+    if (routine.language === 'internal') {
+      if (!this.inserts.isEmpty) yield* this.inserts.write();
+      if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
+      return yield* coordFunction(routine.body).run(this.#ctx, args);
+    }
     const activation = activationOf(
       this,
       routine === call.routine ? call : { ...call, routine },

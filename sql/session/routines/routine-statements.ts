@@ -108,7 +108,8 @@ export function* checkBody(
   routine: RoutineDescriptor,
   text: string,
 ): Steps<void> {
-  if (ctx.settings.show('check_function_bodies') === 'off') return;
+  if (routine.language === 'internal' || ctx.settings.show('check_function_bodies') === 'off')
+    return;
   const leave = ctx.settings.enter(routine, routine.settings, undefined);
   try {
     programOf(routine);

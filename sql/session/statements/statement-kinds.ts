@@ -42,6 +42,7 @@ import {
   renameTrigger,
 } from '../../objects/trigger/trigger-changes.ts';
 import { alterType, createType } from '../../objects/type/user-types.ts';
+import { coordScript } from '../coord/all-functions.ts';
 import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
 import { explainOptions } from '../run/explain-options.ts';
 import type { Job, RunMode } from '../run/job.ts';
@@ -394,7 +395,9 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'create schema': ddl((editor, statement) => createSchemaWith(editor, statement, applyElement)),
   'alter schema': ddl((editor, { name, owner }) => alterSchemaOwner(editor, name, owner)),
   'rename schema': ddl(renameSchema, () => 'alter schema'),
-  'create extension': ddl(createExtension),
+  'create extension': ddl((editor, statement) =>
+    createExtension(editor, statement, { coord: coordScript, apply: applyElement }),
+  ),
   'drop extension': ddl(dropExtension),
   drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
   comment: ddl(commentOn),

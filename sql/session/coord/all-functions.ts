@@ -1,0 +1,21 @@
+/** The functions of the `coord` extension, and the script that installs the extension. */
+import { must } from '../../../src/base/assert.ts';
+import { COORD, COORD_TABLES } from '../../coord/coord-schema.ts';
+import type { CoordFunction } from './coord-function.ts';
+import { REVISION_FUNCTION } from './revision.ts';
+
+const FUNCTIONS: readonly CoordFunction[] = [
+  REVISION_FUNCTION, //
+];
+
+export function coordFunction(symbol: string): CoordFunction {
+  return must(FUNCTIONS.find((each) => each.symbol === symbol));
+}
+
+export function coordScript(): string {
+  const functions = FUNCTIONS.map(
+    ({ declaration, symbol }) =>
+      `CREATE FUNCTION ${COORD}.${declaration} LANGUAGE internal AS '${symbol}';`,
+  );
+  return [`CREATE SCHEMA ${COORD};`, COORD_TABLES, ...functions].join('\n');
+}

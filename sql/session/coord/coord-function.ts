@@ -1,0 +1,19 @@
+/**
+ * A function of the `coord` extension. It is an ordinary routine in the catalog, so named arguments, defaults and the
+ * EXECUTE privilege work as for any other. Its language is `internal`, and its body is the symbol of the implementation.
+ */
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { SessionContext } from '../state/session-context.ts';
+
+export interface CoordFunction {
+  /** Databases store this name, so it must never change. */
+  readonly symbol: string;
+  /** The text of CREATE FUNCTION from the unqualified name on, such as `next(name text) RETURNS bigint STRICT`. */
+  readonly declaration: string;
+  /**
+   * Runs in the session's transaction block, with the values of the input parameters. A function that returns a set
+   * returns an array of its rows (`listArray`).
+   */
+  readonly run: (ctx: SessionContext, args: readonly Datum[]) => Steps<Datum>;
+}
