@@ -89,6 +89,8 @@ export interface Database {
   readonly connectionLimit: number;
   /** True if the pg_stat_statements extension is installed in the database. */
   readonly countsStatements?: boolean | undefined;
+  /** True if the coord extension is installed in the database. */
+  readonly hasCoord?: boolean | undefined;
   /** The per-database data. Absent for the database that the descriptor's top-level fields describe (databases.ts). */
   readonly parts?: DatabaseParts | undefined;
 }

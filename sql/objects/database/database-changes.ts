@@ -85,9 +85,9 @@ function* createDatabase(
     ownerName === undefined
       ? editor.ports.user.oid
       : (yield* newOwner(editor, { name: ownerName, position: 0 })).oid;
-  const countsStatements = databaseNamed(roles, source)?.countsStatements;
+  const { countsStatements, hasCoord } = databaseNamed(roles, source) ?? {};
   const parts = copiedParts(topLevelParts(rolesIn(roles, template.oid)), ids);
-  const databases = [...databasesOf(roles), { ...made, oid, parts, countsStatements }];
+  const databases = [...databasesOf(roles), { ...made, oid, parts, countsStatements, hasCoord }];
   yield* editor.writeRoles(withObjectOwner({ ...roles, databases }, 'd', oid, owner));
 }
 

@@ -24,7 +24,7 @@ import {
   PG_STAT_STATEMENTS,
   setStatementStatsEnabled,
 } from './stat-statements-extension.ts';
-import { installCoord, type ExtensionScripts } from './coord-extension.ts';
+import { installCoord, setHasCoord, type ExtensionScripts } from './coord-extension.ts';
 import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
 
@@ -170,6 +170,7 @@ export function* dropExtension(
 export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry): Steps<void> {
   const { catalog } = editor.ports;
   if (extension.name === PG_STAT_STATEMENTS) yield* setStatementStatsEnabled(editor, false);
+  if (extension.name === COORD) yield* setHasCoord(editor, false);
   yield* catalog.removeExtension(extension.name);
   yield* invalidateOverloads(editor, extension.name);
   yield* catalog.writeComment({

@@ -12,6 +12,11 @@ export interface CoordFunction {
   /** The text of CREATE FUNCTION from the unqualified name on, such as `next(name text) RETURNS bigint STRICT`. */
   readonly declaration: string;
   /**
+   * True if a call has effects that a rollback does not undo. The calling transaction is then neither replayed (TXN-21)
+   * nor retried automatically. Its statement can still restart, and then calls the function again.
+   */
+  readonly hasLastingEffects?: boolean;
+  /**
    * Runs in the session's transaction block, with the values of the input parameters. A function that returns a set
    * returns an array of its rows (`listArray`).
    */

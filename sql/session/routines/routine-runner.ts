@@ -168,7 +168,12 @@ export class RoutineRunner implements SessionRoutines {
     if (routine.language === 'internal') {
       if (!this.inserts.isEmpty) yield* this.inserts.write();
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
-      return yield* coordFunction(routine.body).run(this.#ctx, args);
+      const native = coordFunction(routine.body);
+      if (native.hasLastingEffects === true) {
+        this.#ctx.recorder.forbidReplay(`it called ${routine.schema}.${name}()`);
+        this.#ctx.pin();
+      }
+      return yield* native.run(this.#ctx, args);
     }
     const activation = activationOf(
       this,
