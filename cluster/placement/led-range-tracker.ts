@@ -7,7 +7,7 @@
  */
 import type { NodeId } from '../../src/base/ids.ts';
 import { rangeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
+import { spanCovers, type Key, type Span } from '../../src/base/span.ts';
 import type { Env } from '../../src/base/env/env.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
@@ -29,6 +29,8 @@ export interface LedRangeTrackerPorts {
   readonly kv: Pick<KvClient, 'begin' | 'transferLeader'>;
   readonly signal: AbortSignal;
   readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
+  /** Returns the spans that no automatic split may cut. */
+  readonly wholeSpans: () => readonly Span[];
   /** Returns the nodes that could lead the range equally well, or undefined if the range has little traffic. */
   readonly transferTargetsOf: (group: RaftGroup) => readonly NodeId[] | undefined;
   /** Returns the total requests per second to the ranges that `node` leads, or undefined if that is unknown. */
@@ -81,6 +83,10 @@ export class LedRangeTracker {
    */
   factsOf(group: RaftGroup): RangeFacts | undefined {
     return this.#measurementsOf(group)?.facts;
+  }
+
+  #isKeptWhole({ state }: RaftGroup): boolean {
+    return this.#ports.wholeSpans().some((span) => spanCovers(span, state.descriptor));
   }
 
   whyNotSplit(group: RaftGroup): string | undefined {
@@ -208,6 +214,7 @@ export class LedRangeTracker {
     const { facts, splits } = known;
     // A range cannot split while parts of a large transaction are staged, and a size scan would miss those parts.
     if (facts === undefined || group.state.staged.size > 0) return;
+    if (this.#isKeptWhole(group)) return;
     const halving = splits.cutByLoad(() => this.#hasLessLoadedTarget(facts));
     if (halving !== undefined) {
       await this.#split(group, [halving], 'load');

@@ -25,7 +25,7 @@ import { Controller } from './controller.ts';
 import type { DiskSpace } from './disk-space.ts';
 import { availableBytes } from './disk-space.ts';
 import { LeaderManager } from './leader-manager.ts';
-import { LedRangeTracker, PERIOD_MS } from './led-range-tracker.ts';
+import { LedRangeTracker, type LedRangeTrackerPorts, PERIOD_MS } from './led-range-tracker.ts';
 import type { KnowledgePorts } from './node-knowledge.ts';
 import { NodeKnowledge } from './node-knowledge.ts';
 import type { ReplicaReport } from '../protocol/bodies/placement.ts';
@@ -53,6 +53,7 @@ export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfte
   readonly isFit: (peer: NodeId) => boolean;
   readonly onFatal: (error: unknown) => void;
   readonly disk: () => DiskSpace;
+  readonly wholeSpans: LedRangeTrackerPorts['wholeSpans'];
 }
 
 /** Pause between controller rounds. The shorter pause applies while steps are in progress. */

@@ -92,7 +92,7 @@ export interface ReplicaHost {
    */
   snapshotFloor(): Timestamp | undefined;
   /** Returns the highest GC threshold that the protections allow (see `protection-follower.ts`). */
-  protectedFrom(): Timestamp;
+  protectedFrom(range: Span): Timestamp;
   /**
    * Whether the disk of one of the range's replicas is nearly full. History is then kept only for open transactions.
    */
@@ -518,7 +518,10 @@ export class Replica {
 
   /** FEED-6: protections take precedence over every other rule, including the retention limit. */
   #thresholdAllowed(): Timestamp {
-    return minTimestamp(this.#thresholdUnprotected(), this.host.protectedFrom());
+    return minTimestamp(
+      this.#thresholdUnprotected(),
+      this.host.protectedFrom(this.state.descriptor),
+    );
   }
 
   #thresholdUnprotected(): Timestamp {

@@ -7,7 +7,7 @@ import { metricsOf } from '../../src/app/node/metrics.ts';
 import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import { TABLES_SPAN, tableSpan } from '../../src/base/kv/keyspace.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { Setting } from './setting.ts';
@@ -92,6 +92,31 @@ describe('a protection', () => {
     expect(await advance('unknown')).toBe(false);
   });
 
+  it('with a span keeps only the history of that span, and keeps its range from splitting', async () => {
+    const { world, node, sql, states } = await start(
+      { rangeBytes: 20_000, feedRetentionMs: 40_000 },
+      1,
+    );
+    await sql('CREATE TABLE kept (id int PRIMARY KEY, pad text)');
+    const [oid] = await sql(`SELECT 'kept'::regclass::oid`);
+    const span = tableSpan(Number(oid?.split(' ').at(-1)));
+    const { kv, store } = node();
+    for (const key of [span.start, span.end]) await world.settle(kv.splitAt(key, signal));
+    const ts = await world.settle(kv.protections.protect('keys', signal, span));
+    await sql(
+      'UPDATE t SET n = 1',
+      'INSERT INTO kept SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, 3000) i',
+    );
+    await world.run(25_000);
+    expect(store.groupsIn(span).map(({ state }) => state.threshold <= ts)).toEqual([true]);
+    expect(store.groupAt(TABLES_SPAN.start)?.state.threshold).toBeGreaterThan(ts);
+    await world.run(15_000);
+    expect(node().status().warnings).toEqual([]);
+    await world.run(25_000);
+    expect(await states()).toEqual([]);
+    expect(store.groupsIn(span).length).toBeGreaterThan(1);
+  });
+
   it('is needed by a feed that is behind the GC threshold, even if no change to its span is left', async () => {
     const { world, node, sql } = await start({}, 1);
     const after = node().kv.now();
@@ -128,14 +153,14 @@ describe('a protection', () => {
   it('is followed without waking a range or writing anything', async () => {
     const { world, cluster, node } = await start();
     await world.run(15_000);
-    const { limit } = node().space.follower;
+    const limit = node().space.follower.limitOf(TABLES_SPAN);
     const entries = () =>
       cluster.machines.map(({ id }) => node(id).status().counters['logEntries']);
     const before = entries();
     const isAwake = () => cluster.machines.some(({ id }) => node(id).store.quiet.awakeCount > 0);
     expect(await world.run(10_000, isAwake)).toBe(false);
     expect(entries()).toEqual(before);
-    expect(node().space.follower.limit).toBeGreaterThan(limit);
+    expect(node().space.follower.limitOf(TABLES_SPAN)).toBeGreaterThan(limit);
   });
 
   it('expires after a warning, although the node keeps restarting and its wall clock jumps', async () => {

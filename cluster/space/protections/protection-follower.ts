@@ -21,6 +21,7 @@ import {
 } from '../../../src/base/kv/protection-rows.ts';
 import { ScratchError } from '../../../src/base/scratch.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { spansOverlap, type Span } from '../../../src/base/span.ts';
 import {
   TS_ZERO,
   maxTimestamp,
@@ -46,16 +47,27 @@ export class ProtectionFollower {
   #followed = TS_ZERO;
   /** The newest commit that `#rows` may include. It is above `#followed` while the feed is inside a transaction. */
   #newest = TS_ZERO;
-  #limit = TS_ZERO;
+  /** The live protections as of `#followed`. */
+  #live: readonly ProtectionRow[] = [];
   #advancedAtMs: number | undefined;
 
   constructor(ports: FollowerPorts) {
     this.#ports = ports;
   }
 
-  /** The highest GC threshold that the protections allow. It is 0 until the rows have been read. */
-  get limit(): Timestamp {
-    return this.#limit;
+  /** Returns the highest GC threshold that the protections allow a range. It is 0 until the rows have been read. */
+  limitOf(range: Span): Timestamp {
+    let limit = this.#followed;
+    if (isBroken('FEED-6')) return limit;
+    for (const { ts, span } of this.#live) {
+      if (span === undefined || spansOverlap(span, range)) limit = minTimestamp(limit, ts);
+    }
+    return limit;
+  }
+
+  /** Returns the spans of the protections that cover only some keys. */
+  spans(): Span[] {
+    return this.#live.flatMap(({ span }) => span ?? []);
   }
 
   /** For how long this node has been unable to confirm that it knows all protections. */
@@ -128,10 +140,6 @@ export class ProtectionFollower {
     this.#followed = followed;
     this.#newest = maxTimestamp(this.#newest, followed);
     this.#advancedAtMs = this.#ports.env.clock.monotonicMs();
-    this.#limit = followed;
-    if (isBroken('FEED-6')) return;
-    for (const { ts, lost } of this.#rows.values()) {
-      if (lost === undefined) this.#limit = minTimestamp(this.#limit, ts);
-    }
+    this.#live = this.rows().filter(({ lost }) => lost === undefined);
   }
 }

@@ -6,8 +6,9 @@
  *   and then, and a restarted node continues from there. Time during which the whole cluster was down does not count.
  * - This node's disk stays nearly full, and the protection is the oldest one that keeps garbage on it.
  *
- * The row of a lost protection is removed after one more `--feed-retention`, which ends its warning. Each write is
- * skipped if the owner has changed the row meanwhile, so a node with outdated rows does no harm.
+ * A protection of one span is not reported, because its owner takes a new one and has nothing for an operator to do.
+ * The row of any other lost protection is removed after one more `--feed-retention`, which ends its warning. Each write
+ * is skipped if the owner has changed the row meanwhile, so a node with outdated rows does no harm.
  */
 import type { Env } from '../../../src/base/env/env.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
@@ -97,7 +98,7 @@ export class ProtectionMonitor {
   status(): ProtectionStatus {
     const { env, follower, now } = this.#ports;
     const nowMs = env.clock.monotonicMs();
-    const live = this.#live();
+    const live = this.#live().filter(({ row }) => row.span === undefined);
     const warnings = [...this.#tracked.values()].flatMap((each) => {
       const problem = this.#problemOf(each, nowMs);
       return problem === undefined ? [] : `the history kept for "${each.row.owner}" ${problem}`;
@@ -109,7 +110,7 @@ export class ProtectionMonitor {
     }
     const counters: Record<string, number> = {
       protectionsLiveNow: live.length,
-      protectionsLostNow: this.#tracked.size - live.length,
+      protectionsLostNow: this.#tracked.size - this.#live().length,
     };
     const [oldest] = live;
     if (oldest !== undefined) {
@@ -193,6 +194,7 @@ export class ProtectionMonitor {
 
   /** Returns what is wrong with a protection's history and what to do, as the predicate of a sentence. */
   #problemOf({ row, idleSinceMs }: Tracked, nowMs: number): string | undefined {
+    if (row.span !== undefined) return undefined;
     const remedy =
       'the next backup to that location will be a full one, so take it now, or run CANCEL BACKUP for the location if no backup will follow';
     if (row.lost === 'expired') return `has expired after --feed-retention: ${remedy}`;

@@ -455,7 +455,7 @@ export class QuorateNode {
           else this.store.group(range)?.replica.releaseLocksOf(gateway);
         },
         snapshotFloor: () => this.#floor.lowest(),
-        protectedFrom: () => this.space.follower.limit,
+        protectedFrom: (range) => this.space.follower.limitOf(range),
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         decodeFilter: (bytes) => this.kv.decodeFilter(bytes),
@@ -518,6 +518,7 @@ export class QuorateNode {
       admin,
       changes,
       disk: () => this.#ports.usage().disk,
+      wholeSpans: () => this.space.follower.spans(),
       onFatal: this.#onFatal,
       localityOf: (node) => this.#membership.localityOf(node),
       isFit: (peer) => transport.isAsConnected(peer) && !this.#guard.isTooFarAhead(peer),

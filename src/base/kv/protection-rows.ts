@@ -4,7 +4,7 @@
  */
 import { must } from '../assert.ts';
 import { asBuffer } from '../bytes.ts';
-import { prefixSpan, type Key } from '../span.ts';
+import { prefixSpan, type Key, type Span } from '../span.ts';
 import { maxTimestamp, minTimestamp, type Timestamp } from '../timestamp.ts';
 import { SINCE } from '../version.ts';
 import { ROW_END, SYSTEM_SPAN } from './keyspace.ts';
@@ -15,6 +15,8 @@ import type { Protection, Protections } from './protections.ts';
 export const PROTECTIONS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}protections/` as Key);
 
 export interface ProtectionRow extends Protection {
+  /** Undefined if the protection covers all keys. */
+  readonly span: Span | undefined;
   /** The snapshot of the creation, the last `advance` or the loss. It identifies the period that `idleMs` counts. */
   readonly renewedAt: Timestamp;
   /** How much time the nodes have recorded in that period. It preserves their count across restarts. */
@@ -44,8 +46,8 @@ const TRIES_MAX = 20;
 
 export function decodeProtection({ key, value }: KvRow): ProtectionRow {
   const stored = JSON.parse(asBuffer(value).toString()) as Omit<ProtectionRow, 'owner'>;
-  const { ts, lost, renewedAt, idleMs, longestIdleMs } = stored;
-  return { owner: protectionOwnerOf(key), ts, lost, renewedAt, idleMs, longestIdleMs };
+  const { ts, span, lost, renewedAt, idleMs, longestIdleMs } = stored;
+  return { owner: protectionOwnerOf(key), ts, span, lost, renewedAt, idleMs, longestIdleMs };
 }
 
 export function protectionOwnerOf(key: Key): string {
@@ -54,12 +56,13 @@ export function protectionOwnerOf(key: Key): string {
 
 function encodeProtection({
   ts,
+  span,
   lost,
   renewedAt,
   idleMs,
   longestIdleMs,
 }: ProtectionRow): Uint8Array {
-  return Buffer.from(JSON.stringify({ ts, lost, renewedAt, idleMs, longestIdleMs }));
+  return Buffer.from(JSON.stringify({ ts, span, lost, renewedAt, idleMs, longestIdleMs }));
 }
 
 function isUnchanged(row: ProtectionRow | undefined, seen: ProtectionRow): boolean {
@@ -81,7 +84,7 @@ export class ProtectionRows implements Protections {
    * A row cannot contain its own commit timestamp, so it stores the snapshot, which is slightly lower. History is
    * guaranteed only from the commit: a node that has not seen the row yet has not collected beyond that (FEED-6).
    */
-  async protect(owner: string, signal: AbortSignal): Promise<Timestamp> {
+  async protect(owner: string, signal: AbortSignal, span?: Span): Promise<Timestamp> {
     if (this.#kv.clusterVersion() < SINCE.feeds) {
       throw new KvError(
         'unavailable',
@@ -89,11 +92,12 @@ export class ProtectionRows implements Protections {
       );
     }
     const { ts } = await this.#update(owner, signal, (row, snapshot) =>
-      isLive(row)
+      isLive(row) && row.span?.start === span?.start && row.span?.end === span?.end
         ? row
         : {
             owner,
             ts: snapshot,
+            span: span && { start: span.start, end: span.end },
             lost: undefined,
             renewedAt: snapshot,
             idleMs: 0,
@@ -149,6 +153,7 @@ export class ProtectionRows implements Protections {
         case 'record':
           return { ...seen, idleMs: Math.floor(change.idleMs) };
         case 'lose':
+          if (seen.span !== undefined) return null;
           return { ...seen, lost: change.reason, renewedAt: snapshot, idleMs: 0 };
         case 'remove':
           return null;

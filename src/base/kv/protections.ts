@@ -23,8 +23,9 @@ export interface Protections {
    * Creates the owner's protection, or replaces a lost one. A live one keeps its older timestamp. Returns a current
    * timestamp from which all history is kept.
    *
-   * With `span`, it covers only the ranges that overlap the span, and no automatic split cuts the span. The owner
-   * should split at both ends first, because a merge with another range can raise the GC threshold.
+   * With `span`, it covers only the ranges that overlap the span, and a range inside the span is never split
+   * automatically. The owner should split at both ends first, because a merge with another range can raise the GC
+   * threshold. Such a protection replaces one with another span. When it is lost, it is removed without a warning.
    */
   protect(owner: string, signal: AbortSignal, span?: Span): Promise<Timestamp>;
   /**
