@@ -51,16 +51,45 @@ const LOCK_TABLES = `
   CREATE INDEX lock_queue_lease_idx ON coord.lock_queue (lease);
 `;
 
+/**
+ * The triggers do for SQL what the etcd server does natively (ETCD-1). The revision row is written at the commit, so
+ * that an open transaction does not hold its lock.
+ */
 const KEY_TABLES = `
   CREATE TABLE coord.kv_state (name text PRIMARY KEY, value bigint);
   CREATE TABLE coord.kv (
-    key bytea PRIMARY KEY,
+    key bytea PRIMARY KEY CHECK (key <> ''),
     value bytea NOT NULL,
     create_revision bigint,
-    version bigint NOT NULL DEFAULT 1,
+    version bigint NOT NULL DEFAULT 1 CHECK (version > 0),
     lease bigint REFERENCES coord.leases ON DELETE CASCADE
   );
   CREATE INDEX kv_lease_idx ON coord.kv (lease) WHERE lease IS NOT NULL;
+  CREATE FUNCTION coord.kv_trigger() RETURNS trigger LANGUAGE plpgsql
+  SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+  BEGIN
+    IF TG_OP = 'TRUNCATE' THEN
+      RAISE feature_not_supported USING MESSAGE = 'cannot truncate table "kv" of extension "coord"',
+        DETAIL = 'Watchers would miss the deletions.', HINT = 'Use DELETE instead.';
+    ELSIF TG_WHEN = 'AFTER' THEN
+      INSERT INTO coord.kv_state VALUES ('revision', NULL) ON CONFLICT (name) DO UPDATE SET value = NULL;
+    ELSIF NEW.key = OLD.key THEN
+      NEW.version := OLD.version + 1;
+      NEW.create_revision :=
+        coalesce(OLD.create_revision, (SELECT row_revision FROM coord.kv WHERE key = OLD.key));
+    ELSE
+      NEW.version := 1;
+      NEW.create_revision := NULL;
+    END IF;
+    RETURN NEW;
+  END $$;
+  REVOKE EXECUTE ON FUNCTION coord.kv_trigger() FROM PUBLIC;
+  CREATE TRIGGER kv_version BEFORE UPDATE ON coord.kv FOR EACH ROW EXECUTE FUNCTION coord.kv_trigger();
+  CREATE TRIGGER kv_truncate BEFORE TRUNCATE ON coord.kv EXECUTE FUNCTION coord.kv_trigger();
+  CREATE CONSTRAINT TRIGGER kv_revision AFTER INSERT OR UPDATE OR DELETE ON coord.kv
+    DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION coord.kv_trigger();
+  ALTER TABLE coord.kv ENABLE ALWAYS TRIGGER kv_version, ENABLE ALWAYS TRIGGER kv_truncate,
+    ENABLE ALWAYS TRIGGER kv_revision;
 `;
 
 /** In the order of creation. The leases lie next to the etcd keys, because a write of a key checks its lease. */

@@ -350,7 +350,8 @@ export class MvccStore implements Mvcc {
     const { span, after } = query;
     const isRecent = this.hasChangesInMemory(span, after) !== undefined;
     const engine = isRecent ? undefined : this.#engine.withNewer(span, after);
-    return readChanges({ tables: this.#tables(), engine, get: this.#forPages.get }, query);
+    const versionAt: Mvcc['versionAt'] = (key, ts) => this.versionAt(key, ts);
+    return readChanges({ tables: this.#tables(), engine, versionAt }, query);
   }
 
   apply(

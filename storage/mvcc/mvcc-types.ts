@@ -122,6 +122,8 @@ export interface KeyVersion {
   readonly value: Uint8Array | undefined;
   /** The value that this version replaced, if there was one and the query wants it. */
   old: Uint8Array | undefined;
+  /** The timestamp of `old`. */
+  oldTs?: Timestamp | undefined;
 }
 
 /** All changes of a query whose key is below `end` and whose timestamp is at or below `upTo`. */

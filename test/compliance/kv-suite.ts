@@ -379,7 +379,8 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
         const seen: string[] = [];
         for (let resolved = after; resolved < last;) {
           const batch = await feed.next();
-          for (const { key, ts, value, old } of batch.changes) {
+          for (const { key, ts, value, old, oldTs } of batch.changes) {
+            if (ts !== last) expect(oldTs).toBe(old && after);
             expect(ts).toBeGreaterThan(resolved);
             seen.push(`${ts === last ? 2 : 1} ${key.at(-1)}: ${text(old)} to ${text(value)}`);
           }

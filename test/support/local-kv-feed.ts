@@ -41,7 +41,7 @@ export class LocalFeed implements KvFeed {
       }
       this.#waiting = spans
         .flatMap((span) => this.#kv.changesIn(span, this.#resolved))
-        .map((change) => (wantsOld ? change : { ...change, old: undefined }))
+        .map((change) => (wantsOld ? change : { ...change, old: undefined, oldTs: undefined }))
         .sort((a, b) => a.ts - b.ts);
       break;
     }

@@ -389,7 +389,9 @@ export class LocalKv implements KvClient, LocalStore {
       if (key >= span.end) break;
       for (const [i, { ts, value }] of versions.entries()) {
         const old = versions[i - 1]?.value ?? undefined;
-        if (ts > after) changes.push({ key: key as Key, ts, value: value ?? undefined, old });
+        const oldTs = old && versions[i - 1]?.ts;
+        if (ts > after)
+          changes.push({ key: key as Key, ts, value: value ?? undefined, old, oldTs });
       }
     }
     return changes;

@@ -46,12 +46,14 @@ export interface FeedAnswer {
 const HAS_VALUE = 1;
 const HAS_OLD = 2;
 
-export function writeChange(out: ByteWriter, { key, ts, value, old }: FeedChange): void {
+export function writeChange(out: ByteWriter, { key, ts, value, old, oldTs }: FeedChange): void {
   out.u8((value === undefined ? 0 : HAS_VALUE) | (old === undefined ? 0 : HAS_OLD));
   out.key(key);
   out.f64(ts);
   if (value !== undefined) out.bytes(value);
-  if (old !== undefined) out.bytes(old);
+  if (old === undefined) return;
+  out.bytes(old);
+  out.f64(oldTs ?? 0);
 }
 
 /** The values are views into the reader's bytes. */
@@ -62,5 +64,6 @@ export function readChange(reader: ByteReader): FeedChange {
     ts: reader.f64() as Timestamp,
     value: (flags & HAS_VALUE) === 0 ? undefined : reader.bytes(),
     old: (flags & HAS_OLD) === 0 ? undefined : reader.bytes(),
+    oldTs: (flags & HAS_OLD) === 0 ? undefined : (reader.f64() as Timestamp),
   };
 }

@@ -344,6 +344,7 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   }),
   refresh: define({ run: runMaterialized }),
   'alter table': define({
+    ...ALTER_TABLE,
     run: (runner, statement, job, mode) =>
       statement.actions.some(({ kind }) => kind === 'split at')
         ? runAlterSplit(runner.ctx, job, statement)

@@ -36,6 +36,8 @@ export interface FeedChange {
   readonly value: Uint8Array | undefined;
   /** The value before the commit. Undefined if there was none, or if the feed was opened without `wantsOld`. */
   readonly old: Uint8Array | undefined;
+  /** The commit timestamp of `old`. It is set whenever `old` is. */
+  readonly oldTs?: Timestamp | undefined;
 }
 
 export interface FeedBatch {

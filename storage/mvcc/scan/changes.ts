@@ -28,7 +28,7 @@ export interface ChangeSources {
   readonly tables: readonly Memtable[];
   /** Undefined if the memtables have every version of the interval. */
   readonly engine: Engine | undefined;
-  readonly get: Mvcc['get'];
+  readonly versionAt: Mvcc['versionAt'];
 }
 
 type Version = Pick<KeyVersion, 'ts' | 'value'>;
@@ -79,7 +79,7 @@ class PageBuilder {
       // A version can be both in a memtable and in the engine.
       if (ts <= last || ts > upTo) continue;
       last = ts;
-      const change = { key, ts, value: version.value, old: undefined };
+      const change = { key, ts, value: version.value, old: undefined, oldTs: undefined };
       this.#changes.push(change);
       this.#isOver = this.#bytes >= limitBytes;
       if (this.#isOver) return false;
@@ -193,7 +193,7 @@ async function oldestOf(
 }
 
 async function withOldValues(
-  { get }: ChangeSources,
+  { versionAt }: ChangeSources,
   page: ChangePage,
   limitBytes: number,
 ): Promise<ChangePage> {
@@ -201,9 +201,11 @@ async function withOldValues(
   let bytes = 0;
   for (const [count, change] of page.changes.entries()) {
     if (bytes >= limitBytes) return cut(page, count);
-    const old =
-      before?.key === change.key ? before.value : get(change.key, (change.ts - 1) as Timestamp);
-    change.old = isPromise(old) ? await old : old;
+    const found =
+      before?.key === change.key ? before : versionAt(change.key, (change.ts - 1) as Timestamp);
+    const old = isPromise(found) ? await found : found;
+    change.old = old?.value;
+    change.oldTs = old?.value && old.ts;
     bytes += sizeOf(change);
     before = change;
   }
