@@ -18,6 +18,7 @@ import type { Acl } from './roles/acl.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import type { Analyses, TableStatistics } from './tables/statistics.ts';
+import type { ExtensionMember } from './extension-member.ts';
 import type { Inheritance } from './partitions/inheritance.ts';
 import type { RangeDefinition } from '../types/user-types.ts';
 import { domainType, userRangeType, namedRowType } from '../types/user-types.ts';
@@ -266,7 +267,7 @@ interface NamesRelations {
   readonly namedRelations?: readonly NamedRelation[] | undefined;
 }
 
-export interface TableDescriptor extends Owned, NamesRelations {
+export interface TableDescriptor extends Owned, NamesRelations, ExtensionMember {
   readonly kind: 'table';
   readonly id: number;
   readonly schema: string;
@@ -277,8 +278,6 @@ export interface TableDescriptor extends Owned, NamesRelations {
   readonly primary: IndexDescriptor;
   /** If false, `primary` is keyed by the hidden row id. */
   readonly hasPrimaryKey: boolean;
-  /** OID of the extension that the table belongs to. */
-  readonly extensionOid?: number | undefined;
   readonly indexes: readonly IndexDescriptor[];
   readonly checks: readonly CheckDescriptor[];
   readonly foreignKeys: readonly ForeignKeyDescriptor[];

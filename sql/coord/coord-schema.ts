@@ -10,16 +10,20 @@ export type CoordTableName =
 
 const COUNTER_TABLES = `
   CREATE TABLE coord.counters (name text PRIMARY KEY, value bigint NOT NULL);
+  GRANT SELECT ON coord.counters TO PUBLIC;
 `;
 
 const OUTCOME_TABLES = `
   CREATE TABLE coord.outcomes (
-    owner oid,
+    owner regrole,
     id text,
     committed boolean NOT NULL,
     decided_at timestamptz NOT NULL,
     PRIMARY KEY (owner, id)
   );
+  GRANT SELECT ON coord.outcomes TO PUBLIC;
+  ALTER TABLE coord.outcomes ENABLE ROW LEVEL SECURITY;
+  CREATE POLICY own_outcomes ON coord.outcomes FOR SELECT USING (pg_get_userbyid(owner) = current_user);
 `;
 
 const LEASE_TABLES = `
@@ -49,6 +53,7 @@ const LOCK_TABLES = `
     PRIMARY KEY (name, ticket, lease)
   );
   CREATE INDEX lock_queue_lease_idx ON coord.lock_queue (lease);
+  GRANT SELECT ON coord.locks, coord.lock_queue TO PUBLIC;
 `;
 
 /**
@@ -100,3 +105,15 @@ export const COORD_TABLES = [
   KEY_TABLES,
   LOCK_TABLES,
 ].join('');
+
+/**
+ * The tables whose rows pg_dump includes, each with the condition that selects them. No lease survives a dump, so locks
+ * and the keys that have a lease are left out. The leases are included only because users' rows may reference them.
+ */
+export const DUMPED_TABLES: readonly (readonly [CoordTableName, string])[] = [
+  ['counters', ''],
+  ['outcomes', 'WHERE owner::pg_catalog.oid IN (SELECT oid FROM pg_catalog.pg_roles)'],
+  ['leases', ''],
+  ['kv_state', ''],
+  ['kv', 'WHERE lease IS NULL'],
+];

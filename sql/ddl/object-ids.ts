@@ -12,13 +12,20 @@ const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000
 
 export class ObjectIds {
   readonly #kv: KvClient;
+  readonly #batchSize: number;
   #next = 0;
   #end = 0;
   /** The reservation in progress. Concurrent callers wait for it instead of starting another. */
   #reserving: Promise<void> | undefined;
 
-  constructor(kv: KvClient) {
+  constructor(kv: KvClient, batchSize = BATCH_SIZE) {
     this.#kv = kv;
+    this.#batchSize = batchSize;
+  }
+
+  /** Returns a separate allocator, whose first `count` ids are consecutive. */
+  consecutive(count: number): ObjectIds {
+    return new ObjectIds(this.#kv, count);
   }
 
   async next(): Promise<number> {
@@ -30,8 +37,8 @@ export class ObjectIds {
   }
 
   async #reserveBatch(): Promise<void> {
-    this.#next = await this.reserve(BATCH_SIZE);
-    this.#end = this.#next + BATCH_SIZE;
+    this.#next = await this.reserve(this.#batchSize);
+    this.#end = this.#next + this.#batchSize;
   }
 
   /** Reserves `count` consecutive ids, and returns the first. */

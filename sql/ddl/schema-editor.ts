@@ -25,6 +25,7 @@ import type { TableBuilder } from '../catalog/tables/table-builder.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { updateGraph } from './dependency-graph.ts';
+import { asMember, checkMemberChange } from './extension-members.ts';
 import type { CatalogObject, ObjectSource } from './object-kind.ts';
 import { findObject } from './object-kind.ts';
 import { withNamedRelations } from './relation-literals.ts';
@@ -117,12 +118,12 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const { catalog, txn, lock, unsettled } = this.ports;
     yield* this.ports.yieldIfDue();
     const { extensionOid } = this.ports;
-    const isMember = extensionOid !== undefined && given.kind === 'table';
-    const owned = isMember ? { ...given, extensionOid } : given;
+    const owned = extensionOid === undefined ? given : asMember(given, extensionOid);
     const changed =
       owned.kind === 'table' ? yield* withOids(owned, () => this.newObjectId(owned.schema)) : owned;
     const { id, version } = changed;
     const before = yield* catalog.descriptorInTxn(id);
+    if (extensionOid === undefined) checkMemberChange(before, changed);
     const known = before?.kind === 'table' ? before : undefined;
     const isAltered = known !== undefined && changed.kind === 'table';
     if (isAltered && this.ports.isChanging(id) && !isSameShape(known, changed))

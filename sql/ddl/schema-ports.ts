@@ -57,6 +57,7 @@ export interface SchemaPorts {
   readonly unsettled: Map<number, TableDescriptor | undefined>;
   uniqueInt(): bigint;
   nodes(): readonly NodeInfo[];
+  clusterVersion(): number;
   /**
    * Schedules an index backfill to run after the transaction commits. If undefined, the backfill must run within the
    * transaction.

@@ -12,6 +12,7 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
+import type { ExtensionMember } from '../catalog/extension-member.ts';
 import { relationTextsIn } from '../catalog/named-relations.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import { descriptorOf, routinesCalled } from '../catalog/routines/called-routines.ts';
@@ -197,4 +198,11 @@ export function ofTypeDefinition(
   };
   typesEmbeddedIn(holder).forEach(visit);
   return edges;
+}
+
+/** Returns the edge from the member of an extension to the extension. Other objects have none. */
+export function onExtension(object: Descriptor & ExtensionMember): Dependency[] {
+  const { extensionOid } = object;
+  if (extensionOid === undefined) return [];
+  return [dependency(addressOf(object), addressAt('extension', extensionOid), 'extension')];
 }

@@ -105,6 +105,7 @@ export function remapRoutine(routine: RoutineDescriptor, ids: IdMap): RoutineDes
   return {
     ...routine,
     id: ids(routine.id),
+    extensionOid: routine.extensionOid && ids(routine.extensionOid),
     parameters: remapFields(routine.parameters, ids).map((each) => {
       return { ...each, defaultUses: each.defaultUses && remapUses(each.defaultUses, ids) };
     }),

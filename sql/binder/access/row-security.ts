@@ -34,11 +34,13 @@ import { hasQuery } from '../../parser/ast/nodes.ts';
  */
 export const NOT_YET_CHECKED: Scalar = { ...FALSE };
 
+type TableColumns = Pick<ScanRel, 'table' | 'columns'>;
+
 /**
  * Returns undefined if row security does not restrict the role on this table. Fails with 42501 if it does and
  * `row_security` is off.
  */
-export function policiesOn(ctx: BindContext, scan: ScanRel): TablePolicies | undefined {
+export function policiesOn(ctx: BindContext, scan: TableColumns): TablePolicies | undefined {
   return isFilteredByRowSecurity(scan.table, ctx.privileges, ctx)
     ? new BoundPolicies(ctx, scan)
     : undefined;
@@ -46,9 +48,9 @@ export function policiesOn(ctx: BindContext, scan: ScanRel): TablePolicies | und
 
 class BoundPolicies implements TablePolicies {
   readonly #ctx: BindContext;
-  readonly #scan: ScanRel;
+  readonly #scan: TableColumns;
 
-  constructor(ctx: BindContext, scan: ScanRel) {
+  constructor(ctx: BindContext, scan: TableColumns) {
     this.#ctx = ctx;
     this.#scan = scan;
   }
@@ -153,7 +155,7 @@ function parsedOf(condition: PolicyCondition): Parsed {
  */
 function bindCondition(
   ctx: BindContext,
-  { table, columns }: ScanRel,
+  { table, columns }: TableColumns,
   condition: PolicyCondition,
 ): Scalar {
   const { sql, uses } = condition;

@@ -30,6 +30,7 @@ import { bindOperator } from '../expressions/expr-binder.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { bindFunctions } from './from-functions.ts';
 import { and } from '../expressions/predicates.ts';
+import { bindPolicyProbe } from '../access/policy-probe.ts';
 import { NOT_YET_CHECKED, policiesOn } from '../access/row-security.ts';
 import type { ScopeColumn, ScopeTable } from '../scope.ts';
 import { Scope } from '../scope.ts';
@@ -190,7 +191,9 @@ function lateral(outer: Scope, before: BoundFrom | undefined): Scope {
 
 /** Binds a reference to a relation, CTE or transition table. `around` is the scope for the arguments of TABLESAMPLE. */
 function bindTableRef(ctx: BindContext, item: TableRef, outer: Scope, around: Scope): BoundFrom {
-  const { name, alias } = item;
+  const { name, alias, probedCommand } = item;
+  if (probedCommand !== undefined)
+    return { rel: bindPolicyProbe(ctx, ctx.table(name), probedCommand), tables: [], columns: [] };
   const cte = name.schema === undefined ? outer.ctes.get(name.name) : undefined;
   const transition = cte === undefined ? transitionTable(ctx, item) : undefined;
   if (transition !== undefined) return bindFunctionTable(ctx, transition, outer);

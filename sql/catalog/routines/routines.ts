@@ -3,6 +3,7 @@
  * resolves to an `OverloadsDescriptor`, which lists all routines of that name in the schema. A plan that chose among
  * the overloads is valid as long as that list is unchanged.
  */
+import type { ExtensionMember } from '../extension-member.ts';
 import type { Volatility } from '../../functions/function-types.ts';
 import type {
   ParameterMode,
@@ -44,7 +45,7 @@ export interface ResolvedBody {
   readonly label: string;
 }
 
-export interface RoutineDescriptor extends Owned, Derivation {
+export interface RoutineDescriptor extends Owned, Derivation, ExtensionMember {
   readonly kind: 'routine';
   readonly id: number;
   readonly schema: string;

@@ -53,6 +53,7 @@ export class TableBuilder {
     readonly comment: string | undefined;
     readonly namedRelations: TableDescriptor['namedRelations'];
     readonly extensionOid: number | undefined;
+    readonly initialAcl: TableDescriptor['initialAcl'];
   };
   readonly #owned: Owned;
   columns: ColumnDescriptor[];
@@ -75,8 +76,8 @@ export class TableBuilder {
 
   private constructor(table: TableDescriptor, version: number) {
     this.id = table.id;
-    const { schema, name, comment, namedRelations, extensionOid } = table;
-    this.#base = { schema, name, version, comment, namedRelations, extensionOid };
+    const { schema, name, comment, namedRelations, extensionOid, initialAcl } = table;
+    this.#base = { schema, name, version, comment, namedRelations, extensionOid, initialAcl };
     this.#owned = { owner: table.owner, acl: table.acl };
     this.columns = [...table.columns];
     this.primary = table.primary;

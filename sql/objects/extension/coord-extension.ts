@@ -1,11 +1,17 @@
 /** Installs the `coord` extension, by running a script that creates its schema, tables and functions. */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { SINCE } from '../../../src/base/version.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
+import { denied } from '../../catalog/roles/denials.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import { COORD } from '../../coord/coord-schema.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Statement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
+import { nothing } from '../common-operations.ts';
 
 /** The parts of an installation that only the session layer has. */
 export interface ExtensionScripts {
@@ -13,13 +19,53 @@ export interface ExtensionScripts {
   apply(editor: SchemaEditor, statement: Statement): Steps<void>;
 }
 
+/** More ids than the script needs. With consecutive ids, no other table's rows lie between the extension's. */
+const SCRIPT_IDS = 512;
+
+/** Checks that the extension can be created in `schema`, which is undefined if the statement names none. */
+export function* checkCoordInstall(editor: SchemaEditor, schema: string | undefined): Steps<void> {
+  if (!(yield* editor.userPrivileges()).isSuperuser) {
+    const hint = 'Must be superuser to create this extension.';
+    throw denied(`permission denied to create extension "${COORD}"`).with({ hint });
+  }
+  requireCoordVersion(editor);
+  if ((schema ?? COORD) !== COORD) {
+    throw notSupported(
+      `extension "${COORD}" must be installed in schema "${COORD}"`,
+      'Omit the SCHEMA clause. The extension creates its own schema.',
+    );
+  }
+  if (!(yield* editor.catalog.hasSchema(COORD))) return;
+  throw new SqlError(SQLSTATE.DUPLICATE_SCHEMA, `schema "${COORD}" already exists`, {
+    hint: `Extension "${COORD}" creates this schema. Rename or drop the existing one.`,
+  });
+}
+
+export function requireCoordVersion({ ports }: SchemaEditor): void {
+  if (ports.clusterVersion() >= SINCE.coordination) return;
+  throw new SqlError(
+    SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
+    `extension "${COORD}" requires cluster version ${SINCE.coordination}`,
+    { hint: 'Finish the upgrade of all nodes. SHOW NODES lists their versions.' },
+  );
+}
+
+/** Runs the script. Its result does not depend on the session's user or settings. */
 export function* installCoord(
   asked: SchemaEditor,
   { oid }: ExtensionEntry,
   scripts: ExtensionScripts,
 ): Steps<void> {
   const { ports } = asked.asSuperuser();
-  const editor = new SchemaEditor({ ...ports, extensionOid: oid, buildLater: undefined });
+  const editor = new SchemaEditor({
+    ...ports,
+    extensionOid: oid,
+    objectIds: ports.objectIds.consecutive(SCRIPT_IDS),
+    searchPath: ['pg_catalog'],
+    namedPath: [],
+    buildLater: undefined,
+    checkBody: nothing,
+  });
   for (const { statement } of parseStatements(scripts.coord()))
     yield* scripts.apply(editor, statement);
   yield* setHasCoord(editor, true);

@@ -1,6 +1,7 @@
 /**
  * CREATE and DROP EXTENSION. All supported extensions are built in. The catalog records which ones are installed,
- * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it.
+ * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it,
+ * except for `coord`, which has a schema of its own (coord-extension.ts).
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -24,7 +25,12 @@ import {
   PG_STAT_STATEMENTS,
   setStatementStatsEnabled,
 } from './stat-statements-extension.ts';
-import { installCoord, setHasCoord, type ExtensionScripts } from './coord-extension.ts';
+import {
+  checkCoordInstall,
+  installCoord,
+  setHasCoord,
+  type ExtensionScripts,
+} from './coord-extension.ts';
 import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
 
@@ -94,6 +100,7 @@ export function* createExtension(
       { hint: `The built-in version is ${known.version}.` },
     );
   }
+  if (name === COORD) yield* checkCoordInstall(editor, schema);
   try {
     yield* editor.requireCreateSchemaPrivilege();
   } catch (error) {
@@ -104,7 +111,7 @@ export function* createExtension(
     });
   }
   const wanted = { name, schema, catalog: undefined, position: 0 };
-  const home = yield* editor.schemaFor(wanted);
+  const home = name === COORD ? COORD : yield* editor.schemaFor(wanted);
   yield* createTypeOfExtension(editor, home, name);
   const oid = yield* editor.newObjectId();
   yield* catalog.writeExtension({ name, schema: home, oid });

@@ -2,12 +2,15 @@
 import { must } from '../../../src/base/assert.ts';
 import type { CatalogAddress } from '../../catalog/dependencies.ts';
 import { ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
-import { CLASS } from '../../catalog/system/oids.ts';
+import { CLASS, classOf } from '../../catalog/system/oids.ts';
+import { aclTexts } from '../../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
+import { COORD, DUMPED_TABLES } from '../../coord/coord-schema.ts';
+import { isScriptMember } from '../../ddl/extension-members.ts';
 import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
-import { ofNonRelations } from '../../pg-catalog/row-sources.ts';
+import { ofNonRelations, ofSchema } from '../../pg-catalog/row-sources.ts';
 import { depends } from '../../pg-catalog/rows/dependency-rows.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
@@ -17,8 +20,9 @@ import { EXTENSIONS } from './extensions.ts';
 
 export const EXTENSION_INTROSPECTION: Introspection = {
   rows: {
-    pg_extension: [ofNonRelations(extensionRows)],
+    pg_extension: [ofSchema(extensionRows)],
     pg_depend: [ofNonRelations(extensionMemberRows)],
+    pg_init_privs: [ofSchema(initialPrivilegeRows)],
   },
   ...globalNaming('extension', CLASS.extension, ({ extensions }) => extensions),
 };
@@ -30,15 +34,30 @@ function* extensionRows(schema: SchemaSnapshot): Iterable<SystemRow> {
       extname: name,
       extnamespace: schema.schemaOid(home),
       extowner: ownerOf(ownedObject(schema.roles, 'e', oid)),
-      extrelocatable: true,
+      extrelocatable: name !== COORD,
       extversion: EXTENSIONS.get(name)?.version ?? '1.0',
+      ...(name === COORD && {
+        extconfig: DUMPED_TABLES.map(([table]) => must(schema.named(COORD, table)).id),
+        extcondition: DUMPED_TABLES.map(([, condition]) => condition),
+      }),
     };
   }
 }
 
+function* initialPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  if (!schema.extensions.some(({ name }) => name === COORD)) return;
+  for (const member of schema.descriptors.filter(isScriptMember)) {
+    if (member.initialAcl === undefined) continue;
+    const initprivs = aclTexts(schema.roles, member.initialAcl);
+    yield { objoid: member.id, classoid: classOf(member), privtype: 'e', initprivs };
+  }
+}
+
 /** Marks the members of extensions. Dumps then omit them and rely on CREATE EXTENSION. */
-function* extensionMemberRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
-  for (const { name, oid } of extensions) {
+function* extensionMemberRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  for (const { name, oid } of schema.extensions) {
+    if (name === COORD)
+      yield depends([CLASS.schema, schema.schemaOid(COORD)], [CLASS.extension, oid], 'extension');
     for (const member of membersOf(name))
       yield depends(member, [CLASS.extension, oid], 'extension');
   }

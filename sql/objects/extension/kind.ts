@@ -6,6 +6,8 @@ import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
+import { COORD } from '../../coord/coord-schema.ts';
+import { schemaAddress } from '../schema/kind.ts';
 import { removeExtension } from './extensions.ts';
 import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
@@ -56,15 +58,14 @@ export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
   setComment: ({ catalog }, { oid }, text) =>
     catalog.writeComment({ catalog: CLASS.extension, object: oid, text }),
 
-  impliedDependencies(_editor, { name, oid }) {
+  *impliedDependencies(editor, { name, oid, schema }) {
     const typeId = TYPES_OF_EXTENSIONS.get(name);
     const members = allMembers()
       .filter(({ extension }) => extension === name)
       .map((member) => addressAt('extension member', member.oid));
     if (typeId !== undefined) members.push(addressAt('type', typeId));
-    return wait(
-      members.map((member) => dependency(member, addressAt('extension', oid), 'extension')),
-    );
+    if (name === COORD) members.push(yield* schemaAddress(editor, schema));
+    return members.map((member) => dependency(member, addressAt('extension', oid), 'extension'));
   },
 };
 

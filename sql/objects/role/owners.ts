@@ -7,6 +7,7 @@ import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
+import { checkSchemaChange } from '../../ddl/extension-members.ts';
 import { newOwner } from '../../ddl/role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
 import { withOwner, ownedObject } from '../../catalog/roles/role-privileges.ts';
@@ -42,6 +43,8 @@ export function* ownedBy(
   kind: DefaultPrivileges['kind'],
   schema: string | undefined,
 ): Steps<Owned> {
+  // Default privileges do not apply to the members of an extension.
+  if (editor.ports.extensionOid !== undefined) return {};
   const known = yield* editor.ports.catalog.roles();
   if (owner === BOOTSTRAP && known.defaults.length === 0) return {};
   // Reading the roles in the transaction makes it conflict with a concurrent DROP ROLE.
@@ -86,6 +89,7 @@ export function owned(owner: number, acl: Acl | undefined): Owned {
 export function* alterSchemaOwner(editor: SchemaEditor, name: string, spec: RoleSpec): Steps<void> {
   yield* editor.requireSchema(name);
   yield* editor.requireSchemaOwner(name);
+  yield* checkSchemaChange(editor.catalog, name);
   const role = yield* newOwner(editor, spec);
   yield* editor.requireCreateSchemaPrivilege();
   yield* editor.writeRoles(withObjectOwner(yield* editor.rolesInTxn(), 'n', name, role.oid));

@@ -16,7 +16,7 @@ import {
   replaceRoutine,
 } from './stored-routines.ts';
 import { descriptorOperations } from '../common-operations.ts';
-import { onTypes, onUses } from '../references.ts';
+import { onExtension, onTypes, onUses } from '../references.ts';
 import { remapRoutine } from '../remap.ts';
 import { resolveStoredNames } from './upgrade.ts';
 import { ownerAndPrivileges } from '../role-references.ts';
@@ -59,6 +59,7 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
         ...parameters.map(({ type }) => type),
       ]),
       ...calleeIds(routine).map((callee) => dependency(own, addressAt('routine', callee))),
+      ...onExtension(routine),
       ...onUses(
         own,
         usesOfRoutine(routine).filter(({ relationId }) => relationId !== id),

@@ -9,6 +9,7 @@ import { CLASS } from '../../catalog/system/oids.ts';
 import { TEMPORARY_IDS, TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import type { SchemaEntry, TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { withBuiltInSchemas } from '../../catalog/store/txn-catalog.ts';
+import { COORD } from '../../coord/coord-schema.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
 import { forgetPrivileges } from '../role/owners.ts';
@@ -50,12 +51,20 @@ export const SCHEMA_KIND: ObjectKind<SchemaEntry> = {
 
   *impliedDependencies(editor, { name, oid }) {
     const extensions = (yield* editor.catalog.extensions()).filter(({ schema }) => schema === name);
-    const members = [
-      // The type of an extension is reached through the extension, because its fixed id says nothing of its age.
-      ...(yield* objectsIn(editor, name)).filter(({ id }) => !isFixedOid(id)).map(addressOf),
-      ...extensions.map((each) => addressAt('extension', each.oid)),
+    const own = addressAt('schema', oid);
+    // The type of an extension is reached through the extension, because its fixed id says nothing of its age.
+    const members = (yield* objectsIn(editor, name))
+      .filter(({ id }) => !isFixedOid(id))
+      .map(addressOf);
+    return [
+      ...members.map((member) => dependency(member, own)),
+      // The schema of `coord` is a member of that extension, and not its container.
+      ...extensions.map((each) =>
+        each.name === COORD
+          ? dependency(own, addressAt('extension', each.oid), 'extension')
+          : dependency(addressAt('extension', each.oid), own),
+      ),
     ];
-    return members.map((member) => dependency(member, addressAt('schema', oid)));
   },
 
   *drop(editor, { name }) {

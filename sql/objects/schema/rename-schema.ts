@@ -5,6 +5,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
 import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../../catalog/store/txn-catalog.ts';
 import { moveObject } from '../../ddl/alter-object.ts';
+import { checkSchemaChange } from '../../ddl/extension-members.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { objectsIn } from './kind.ts';
@@ -32,6 +33,7 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
   if (SYSTEM_SCHEMAS.includes(name)) {
     throw notSupported(`renaming schema "${name}" is not supported`);
   }
+  yield* checkSchemaChange(catalog, name);
   const before = (yield* catalog.schemas()).find((schema) => schema.name === name);
   // The OID of the initial schema is tied to its name, so that schema gets a new OID when it is renamed.
   const kept = name === FIRST_SCHEMA ? undefined : before?.oid;

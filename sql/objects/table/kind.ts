@@ -17,7 +17,7 @@ import { removeReplicaCount } from '../../ddl/table-replicas.ts';
 import { descriptorOperations, requireFreeRelationPlace } from '../common-operations.ts';
 import { policyReferences, policyRoleReferences, remapPolicies } from '../policy/kind.ts';
 import { removeRoleFromPolicies } from '../policy/policies.ts';
-import { ofTypeDefinition, onTypes } from '../references.ts';
+import { ofTypeDefinition, onExtension, onTypes } from '../references.ts';
 import {
   remapConfiguration,
   remapStoredSql,
@@ -66,6 +66,7 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
       ...policyReferences(table),
       ...statisticsReferences(table),
       ...ruleReferences(table),
+      ...onExtension(table),
     ];
   },
 
@@ -94,6 +95,7 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
     return {
       ...table,
       id: ids(table.id),
+      extensionOid: table.extensionOid && ids(table.extensionOid),
       columns: table.columns.map((column) => remapColumn(column, ids)),
       primary: remapIndex(table.primary, ids),
       indexes: table.indexes.map((index) => remapIndex(index, ids)),

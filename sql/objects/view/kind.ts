@@ -17,7 +17,13 @@ import {
   partOperations,
   requireFreeRelationPlace,
 } from '../common-operations.ts';
-import { ofTypeDefinition, onDeclaredType, onNamedRelations, onUses } from '../references.ts';
+import {
+  ofTypeDefinition,
+  onDeclaredType,
+  onExtension,
+  onNamedRelations,
+  onUses,
+} from '../references.ts';
 import { remapFields, remapUses } from '../remap.ts';
 import { remapTriggers, triggerReferences } from '../trigger/kind.ts';
 
@@ -26,7 +32,7 @@ export const VIEW_KIND: DescriptorKind<ViewDescriptor> = {
   checkMove: requireFreeRelationPlace,
 
   references(view) {
-    const { id, extensionOid } = view;
+    const { id } = view;
     const ofColumns = view.columns.flatMap(({ type, defaultSql, defaultOid }, i) => {
       const column = addressAt('column', id, i + 1);
       const value = addressAt('default', id, defaultOid);
@@ -36,16 +42,12 @@ export const VIEW_KIND: DescriptorKind<ViewDescriptor> = {
         ...onNamedRelations(value, defaultSql, view.namedRelations),
       ];
     });
-    const edges = [
+    return [
       ...ofTypeDefinition(view),
       ...ruleReferences(view),
       ...ofColumns,
       ...triggerReferences(view),
-    ];
-    if (extensionOid === undefined) return edges;
-    return [
-      ...edges,
-      dependency(addressOf(view), addressAt('extension', extensionOid), 'extension'),
+      ...onExtension(view),
     ];
   },
 

@@ -593,6 +593,8 @@ export interface TableRef {
   readonly sample?: TableSample;
   /** Makes a materialized view expand to its defining query. Set by REFRESH, never by the parser. */
   readonly isDefinition?: boolean;
+  /** Makes the reference test one row against the table's policies (policy-probe.ts). Never set by the parser. */
+  readonly probedCommand?: 'select' | 'insert' | 'update' | 'delete';
   readonly position: number;
 }
 /** `TABLESAMPLE method (args) REPEATABLE (seed)` */

@@ -5,6 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { COORD } from '../../coord/coord-schema.ts';
 import { EXTENSIONS } from '../../objects/extension/extensions.ts';
 import { rowMaker } from '../../catalog/system/system-row.ts';
 import { serverSetColumns } from '../../functions/system/server-sets.ts';
@@ -283,8 +284,9 @@ function* extensionVersionRows(): Iterable<SystemRow> {
       version,
       comment,
       superuser: true,
-      trusted: name !== PG_STAT_STATEMENTS,
-      relocatable: true,
+      trusted: name !== PG_STAT_STATEMENTS && name !== COORD,
+      relocatable: name !== COORD,
+      schema: name === COORD ? COORD : undefined,
     };
   }
 }

@@ -168,6 +168,7 @@ export class RoutineRunner implements SessionRoutines {
     if (routine.language === 'internal') {
       if (!this.inserts.isEmpty) yield* this.inserts.write();
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
+      if (!this.isRunning) this.#evalContext = undefined;
       const native = coordFunction(routine.body);
       if (native.hasLastingEffects === true) {
         this.#ctx.recorder.forbidReplay(`it called ${routine.schema}.${name}()`);

@@ -84,6 +84,7 @@ export function makeEditor(
     buildLater,
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),
+    clusterVersion: () => kv.clusterVersion(),
     hasPendingEvents: (tableId) =>
       block.hasUnchecked && block.deferred.hasPendingEventsFor(tableId),
     at: (position, work) => {

@@ -260,6 +260,7 @@ function editorOf(
     },
     uniqueInt: none,
     nodes: none,
+    clusterVersion: none,
     at: (_, work) => work(),
     notice: none,
     warn: none,

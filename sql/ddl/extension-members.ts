@@ -1,0 +1,102 @@
+/**
+ * Protects the objects that an extension's script has created. The server reads and writes such a table directly, by
+ * column position, and knows nothing of indexes, constraints or triggers that a user would add.
+ *
+ * Every new version of a descriptor is compared with the old one, so no statement needs a check of its own. Only the
+ * fields listed here may differ. The dependency graph prevents a member from being dropped.
+ */
+import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { COORD } from '../coord/coord-schema.ts';
+import type { SqlError } from '../errors/sql-error.ts';
+import { notSupported } from '../errors/sql-error.ts';
+
+type Member = TableDescriptor | RoutineDescriptor;
+
+/** The fields that users may change, in a descriptor or in any of its parts. */
+const CHANGEABLE: ReadonlySet<string> = new Set([
+  'version',
+  'acl',
+  'comment',
+  'constraintComment',
+  'rowSecurity',
+  'namedRelations',
+  'referencedBy',
+  'routineVersion',
+  'statistics',
+  'analyses',
+  'tuning',
+  'columnGroups',
+  'replicaIdentity',
+  'isReplicaIdentity',
+  'isClustered',
+  'nextIndexId',
+]);
+
+export function isScriptMember(object: Descriptor | undefined): object is Member {
+  const mayBelong = object?.kind === 'table' || object?.kind === 'routine';
+  return mayBelong && object.extensionOid !== undefined;
+}
+
+/** Marks a table or routine that the script of an extension writes. Returns other descriptors unchanged. */
+export function asMember<T extends Descriptor>(object: T, extensionOid: number): T {
+  if (object.kind !== 'table' && object.kind !== 'routine') return object;
+  return { ...object, extensionOid, initialAcl: object.acl };
+}
+
+/** Fails with 0A000 if `before` is a member of an extension, and `after` changes more than users may. */
+export function checkMemberChange(before: Descriptor | undefined, after: Descriptor): void {
+  if (!isScriptMember(before)) return;
+  const name = `${before.schema}.${before.name}`;
+  if (!isScriptMember(after) || definitionOf(before) !== definitionOf(after))
+    throw cannotChange(`${before.kind === 'table' ? 'table' : before.word} ${name}`);
+  if (before.kind !== 'table' || after.kind !== 'table' || before.name === 'leases') return;
+  const known = new Set(before.referencedBy?.map(({ tableId }) => tableId));
+  if (after.referencedBy?.some(({ tableId }) => !known.has(tableId)) !== true) return;
+  throw notSupported(
+    `a foreign key cannot reference table ${name}`,
+    `Of the tables of extension "${COORD}", only ${COORD}.leases can be referenced.`,
+  );
+}
+
+/** Fails with 0A000 if an extension has created the schema. */
+export function* checkSchemaChange(catalog: TxnCatalog, schema: string): Steps<void> {
+  if (schema === COORD && (yield* catalog.extensions()).some(({ name }) => name === COORD))
+    throw cannotChange(`schema ${schema}`);
+}
+
+function cannotChange(object: string): SqlError {
+  return notSupported(
+    `cannot change ${object} because it belongs to extension "${COORD}"`,
+    'You can change only privileges, comments, row security, statistics and placement.',
+  );
+}
+
+function definitionOf(member: Member): string {
+  if (member.kind === 'routine') return canonical(member);
+  const { indexes, parameters, triggers, referencedBy, ignoresForeignKeys } = member;
+  return canonical({
+    ...member,
+    // REINDEX gives an index a new id.
+    indexes: indexes.map((index) => ({ ...index, id: undefined })),
+    parameters: { fence: parameters?.['fenced_by'] },
+    // A data-only dump may run DISABLE TRIGGER ALL, which is harmless if it disables no action.
+    ignoresForeignKeys: (triggers ?? referencedBy) && ignoresForeignKeys,
+  });
+}
+
+/** Returns a text that does not depend on the order of fields, on empty fields, or on the changeable ones. */
+function canonical(value: unknown): string {
+  if (value === undefined) return '';
+  if (typeof value === 'bigint') return String(value);
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  return Object.entries(value)
+    .flatMap(([key, field]) => {
+      const text = CHANGEABLE.has(key) ? '' : canonical(field);
+      return text === '' ? [] : `${key}(${text})`;
+    })
+    .sort()
+    .join();
+}
