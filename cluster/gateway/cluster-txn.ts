@@ -212,6 +212,19 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     });
   }
 
+  requireRow(key: Key, table: TableFence): MaybePromise<Uint8Array | undefined> {
+    if (this.#deferred.needsFlush(table))
+      return thenMaybe(this.#flush(table), () => this.requireRow(key, table));
+    const own = this.writes.get(key);
+    if (own !== undefined) return own ?? undefined;
+    this.reads.addTable(table.tableId);
+    return thenMaybe(this.#valuesOf([key], table), ([value]) => {
+      this.reads.addExistenceChecks([key], [value]);
+      if (value !== undefined) this.reads.keepExistenceCheck(key);
+      return value;
+    });
+  }
+
   wrote(key: Key): boolean {
     return this.writes.get(key) !== undefined;
   }

@@ -26,6 +26,7 @@ import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-id
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { updateGraph } from './dependency-graph.ts';
 import { asMember, checkMemberChange } from './extension-members.ts';
+import { checkFencedTable } from './fenced-tables.ts';
 import type { CatalogObject, ObjectSource } from './object-kind.ts';
 import { findObject } from './object-kind.ts';
 import { withNamedRelations } from './relation-literals.ts';
@@ -140,6 +141,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     yield* catalog.write(after);
     yield* updateGraph(this, before, after);
     if (after.kind === 'table') {
+      yield* checkFencedTable(this, known, after);
       yield* updateReplicaCount(this, known, after);
       if (after.family !== undefined && !unsettled.has(id)) unsettled.set(id, known);
     }

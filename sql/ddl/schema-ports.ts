@@ -6,6 +6,7 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import type { ObjectKinds } from './object-kind.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
+import type { LockGuard } from '../exec/tables/lock-guard.ts';
 import type { SchemaRows } from '../exec/tables/schema-rows.ts';
 import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts';
 import type { SchemaExpressions } from '../plan/schema-expressions.ts';
@@ -46,6 +47,8 @@ export interface SchemaPorts {
    */
   readonly namedPath?: readonly string[];
   readonly rows: SchemaRows;
+  /** If absent, every change to the rows of a `fenced_by` table is refused. */
+  readonly lockGuard?: LockGuard | undefined;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */

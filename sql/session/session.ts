@@ -64,6 +64,7 @@ import { Replayer } from './conflicts/replay.ts';
 import { explainConflict, cacheConflictTable } from './conflicts/conflict-message.ts';
 import { isSerializationFailure } from './conflicts/conflict-site.ts';
 import { recordConflict } from './stats/record-conflict.ts';
+import { blameStaleToken } from './coord/stale-tokens.ts';
 import { attachAdvisor } from './conflicts/statement-advisor.ts';
 import { Yielder } from '../exec/operator.ts';
 import { recordJob, msSince } from './stats/record-statement.ts';
@@ -309,7 +310,11 @@ export class QuorateSession implements Session {
       return yield* steps;
     } catch (error) {
       const { block } = this.#ctx;
-      const translated = this.#translate(error);
+      const translated = yield* blameStaleToken(
+        this.#ctx,
+        block?.fencingTokens,
+        this.#translate(error),
+      );
       yield* cacheConflictTable(this.#ctx, translated);
       const failure = this.#failureOf(translated);
       // Wait until the locks are released, because a client that sees the error may rely on that.
@@ -394,6 +399,8 @@ export class QuorateSession implements Session {
         return this.#enter(this.#replayed(error, general));
       }
       if (source !== undefined) recorder.fail(source, error);
+      // Only the general error handling can wait to find out whether a token is stale.
+      if (block?.fencingTokens !== undefined) return this.#enter(failing(error));
       const failure = this.#failureOf(error);
       this.#end();
       throw failure;
@@ -621,6 +628,11 @@ export class QuorateSession implements Session {
   #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => this.#ctx.shared.env.scheduler.defer(resolve));
   }
+}
+
+function* failing(error: unknown): Steps<void> {
+  yield* wait(undefined);
+  throw error;
 }
 
 function idleInTransaction(): SqlError {

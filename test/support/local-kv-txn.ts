@@ -88,6 +88,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #planned = new Map<number, number>();
   #undo: Undo[] = [];
   #reads: FilteredRead[] = [];
+  /** The reads that `forgetReads` must not remove. */
+  readonly #keptChecks = new Set<Span>();
   /** Each statement with the length of `#reads` when it began. */
   #statements: { readonly from: number; readonly statement: object }[] = [];
   #tables = new Set<number>();
@@ -212,6 +214,17 @@ export class LocalTxn implements SessionTxn, LockOwner {
         return isThere;
       }),
     );
+  }
+
+  requireRow(k: Key, table: TableFence): MaybePromise<Uint8Array | undefined> {
+    return this.#kv.answer(() => {
+      const value = this.#get(k, table);
+      if (value === undefined || this.wrote(k)) return value;
+      const check = existenceCheckOf(k);
+      this.#reads.splice(-1, 1, check);
+      this.#keptChecks.add(check);
+      return value;
+    });
   }
 
   scan(span: Span, table: TableFence | undefined, options: ScanOptions = {}): KvCursor {
@@ -362,8 +375,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
-    for (const { start, end } of this.#reads.splice(mark.readCount))
-      this.#reads.push({ start, end });
+    for (const read of this.#reads.splice(mark.readCount))
+      this.#reads.push(read.filter === undefined ? read : { start: read.start, end: read.end });
     while (this.#unlocks.length > mark.lockCount) this.#unlocks.pop()?.();
   }
 
@@ -377,7 +390,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {
     const kept = this.#reads.splice(readCount).filter((span) => {
-      return within !== undefined && !spanCovers(within, span);
+      return this.#keptChecks.has(span) || (within !== undefined && !spanCovers(within, span));
     });
     this.#reads.push(...kept);
   }

@@ -51,6 +51,8 @@ export class ReadSet {
   /** A point read for each key that has one. Created once there are more than `FEW_SPANS` spans. */
   #points: Map<Key, Read> | undefined;
   readonly #existenceChecks = new Set<Key>();
+  /** The keys whose existence checks `dropSince` must not drop. */
+  #keptChecks: Set<Key> | undefined;
   /**
    * `#count` counts the recorded reads, and `#mergedAt` is its value at the last merge. Dropping back to a mark from
    * before that merge has no effect.
@@ -131,6 +133,10 @@ export class ReadSet {
     return rows;
   }
 
+  keepExistenceCheck(key: Key): void {
+    (this.#keptChecks ??= new Set()).add(key);
+  }
+
   addSpan(span: Span, filter?: ReadFilter): void {
     if (span.start >= span.end) return;
     const last = this.#spans.at(-1);
@@ -159,7 +165,8 @@ export class ReadSet {
     const keep = this.#spans.length - (this.#count - count);
     this.#count = count;
     for (const span of this.#spans.splice(Math.max(0, keep))) {
-      if (within === undefined || spanCovers(within, span)) {
+      const isKept = this.#keptChecks?.has(span.start) === true && isExistenceCheck(span);
+      if (!isKept && (within === undefined || spanCovers(within, span))) {
         (isExistenceCheck(span) ? this.#existenceChecks : this.#points)?.delete(span.start);
       } else {
         this.#spans.push(span);

@@ -16,7 +16,7 @@ import type { Key, Span } from '../../../src/base/span.ts';
 import { prefixEnd, prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvRow, KvTxn, ScanOptions } from '../../../src/base/kv/kv-client.ts';
+import type { KvReads, KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';
 import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { resolveBinary } from '../../functions/operators/operators.ts';
@@ -93,7 +93,7 @@ class Exclusion {
   }
 
   /** Returns the key of a stored row that conflicts with `row`, which has not been written yet. */
-  *findConflictingKey(txn: KvTxn, row: Row): Steps<Key | undefined> {
+  *findConflictingKey(txn: KvReads, row: Row): Steps<Key | undefined> {
     const values = this.#valuesOf(row);
     if (values === undefined) return undefined;
     if (!this.#neighborsSuffice)
@@ -106,7 +106,7 @@ class Exclusion {
    * Looks for a conflict that involves one of `rows`. They have been written, and may have been updated or deleted
    * since.
    */
-  *conflict(txn: KvTxn, rows: readonly Row[], yielder: Yielder): Steps<Conflict | undefined> {
+  *conflict(txn: KvReads, rows: readonly Row[], yielder: Yielder): Steps<Conflict | undefined> {
     const all = rows.map((row) => this.#valuesOf(row)).filter((values) => values !== undefined);
     if (this.#neighborsSuffice && all.length >= SWEPT_ROWS_MIN) {
       const groups = all.map((values) => this.#prefixOf(values, this.#equalityColumnCount));
@@ -125,7 +125,7 @@ class Exclusion {
   }
 
   /** Looks for a conflict between any two rows of the table. */
-  *anyConflict(txn: KvTxn, yielder: Yielder): Steps<Conflict | undefined> {
+  *anyConflict(txn: KvReads, yielder: Yielder): Steps<Conflict | undefined> {
     const whole = this.#spanOf([], 0);
     if (this.#neighborsSuffice) {
       const found = yield* this.#sweep(txn, whole, Infinity, yielder);
@@ -148,7 +148,7 @@ class Exclusion {
     }
   }
 
-  *#conflictAt(txn: KvTxn, values: Row): Steps<Conflict | undefined> {
+  *#conflictAt(txn: KvReads, values: Row): Steps<Conflict | undefined> {
     const isOwn = (entry: Entry): boolean => this.#isSame(values, entry.values);
     if (this.#neighborsSuffice) {
       const pair = this.#firstPair(yield* this.#neighbors(txn, values, 2));
@@ -163,7 +163,7 @@ class Exclusion {
   }
 
   /** Returns the index entry just before the position of `values`, and up to `count` entries from that position on. */
-  *#neighbors(txn: KvTxn, values: Row, count: number): Steps<Entry[]> {
+  *#neighbors(txn: KvReads, values: Row, count: number): Steps<Entry[]> {
     const group = this.#spanOf(values, this.#equalityColumnCount);
     const at = this.#prefixOf(values, values.length);
     const around: Entry[] = [];
@@ -176,7 +176,7 @@ class Exclusion {
   }
 
   *#sweep(
-    txn: KvTxn,
+    txn: KvReads,
     span: Span,
     most: number,
     yielder: Yielder,
@@ -208,7 +208,7 @@ class Exclusion {
   }
 
   /** Finds a row that conflicts with `values`, ignoring the row whose key is `own`. */
-  *#findConflictingRow(txn: KvTxn, values: Row, own: Key | undefined): Steps<Entry | undefined> {
+  *#findConflictingRow(txn: KvReads, values: Row, own: Key | undefined): Steps<Entry | undefined> {
     const isWanted = (entry: Entry): boolean =>
       entry.key !== own && this.#conflicts(values, entry.values);
     for (const span of this.#candidates(values)) {
@@ -287,7 +287,7 @@ class Exclusion {
   }
 
   *#find(
-    txn: KvTxn,
+    txn: KvReads,
     span: Span,
     options: ScanOptions,
     isWanted: (entry: Entry) => boolean,

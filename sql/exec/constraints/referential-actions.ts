@@ -233,7 +233,8 @@ export class ReferentialActionHandler implements EventHandler {
   ): Steps<TableWriter> {
     const { tables, ctx } = this.#context.ports;
     const watcher = yield* this.#context.watcherOf(scope, table);
-    return new TableWriter(table, { ...shared, checks: tables.checksOf(table, ctx), watcher });
+    const checks = tables.checksOf(table, ctx);
+    return new TableWriter(table, { ...shared, checks, watcher, lockGuard: tables.lockGuard });
   }
 }
 

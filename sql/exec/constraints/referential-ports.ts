@@ -6,6 +6,7 @@ import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { DeferredConstraints } from './deferred-constraints.ts';
 import type { ExecPorts } from '../operator.ts';
+import type { LockGuard } from '../tables/lock-guard.ts';
 import type { CompiledCheck } from '../tables/table-writer.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
 
@@ -22,6 +23,8 @@ export interface RelatedTables {
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
   readonly triggers: TriggerHost;
+  /** Absent without a session. */
+  readonly lockGuard?: LockGuard;
   /** The deferred constraint checks of the transaction. */
   readonly deferred: DeferredConstraints;
 }

@@ -5,8 +5,8 @@
 import { eachMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import type { Row } from '../../types/datum.ts';
+import type { RowWrites } from './lock-guard.ts';
 import type { TableCodec } from './table-codec.ts';
 
 const ROWS_MIN = 32;
@@ -15,7 +15,11 @@ const ROWS_MIN = 32;
  * Writes the rows in packed form, along with their index entries. Returns false, having written nothing, if they cannot
  * be packed.
  */
-export function* tryPutPacked(txn: KvTxn, codec: TableCodec, rows: readonly Row[]): Steps<boolean> {
+export function* tryPutPacked(
+  txn: RowWrites,
+  codec: TableCodec,
+  rows: readonly Row[],
+): Steps<boolean> {
   if (rows.length < ROWS_MIN || txn.putPacked === undefined) return false;
   const pieces = rows.map((row) => codec.primaryPieces(row));
   const part = codec.tryPack(rows, pieces);

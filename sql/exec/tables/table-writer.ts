@@ -29,6 +29,8 @@ import { isIdentical } from '../../types/identity.ts';
 import type { DetailContext, RowShapes } from '../constraints/constraint-details.ts';
 import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
 import type { RowKeySet } from '../spill/row-key-set.ts';
+import type { GuardedWrites, LockGuard, RowWrites } from './lock-guard.ts';
+import { guardedWrites } from './lock-guard.ts';
 import { tryPutPacked } from './packed-insert.ts';
 import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
@@ -92,6 +94,8 @@ export interface RowWatcher {
 
 export interface WriterPorts {
   readonly txn: KvTxn;
+  /** If absent, every write to a `fenced_by` table is refused. */
+  readonly lockGuard?: LockGuard | undefined;
   readonly lock: LockOptions;
   readonly format: DetailContext;
   /**
@@ -164,7 +168,9 @@ export class TableWriter {
   readonly table: TableDescriptor;
   readonly codec: TableCodec;
   readonly approver: RowApprover | undefined;
-  readonly #ports: WriterPorts;
+  /** The type hides the transaction's write methods, so that every write goes through `#writes`. */
+  readonly #ports: Omit<WriterPorts, 'txn'> & { readonly txn: Omit<KvTxn, keyof RowWrites> };
+  readonly #writes: GuardedWrites;
   /** Whether a batch insert has already locked a row, which blocks schema changes until the transaction ends. */
   #hasLockedRow = false;
   /** Index of the row that made the last `insert` fail. */
@@ -175,6 +181,7 @@ export class TableWriter {
     this.codec = codecOf(table);
     this.approver = ports.watcher?.approver;
     this.#ports = ports;
+    this.#writes = guardedWrites(table, ports.txn, ports.lockGuard);
   }
 
   /**
@@ -244,6 +251,8 @@ export class TableWriter {
    * The first step of `insert`: checks constraints and uniqueness. No routine may run between this call and `putNew`.
    */
   *checkNew(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
+    // A missing fencing token takes precedence over a duplicate key, and must not wait for a lock.
+    if (this.#writes.requireToken !== undefined) yield* wait(this.#writes.requireToken());
     const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
     const first = failure?.row === 0 ? undefined : rows[0];
     const taken = yield* locks
@@ -275,9 +284,9 @@ export class TableWriter {
 
   /** The second step of `insert`: writes the rows and their index entries. */
   *putNew(rows: readonly Row[]): Steps<void> {
-    const { txn, watcher, written } = this.#ports;
+    const { watcher, written } = this.#ports;
     const isPut =
-      (watcher ?? written) === undefined && (yield* tryPutPacked(txn, this.codec, rows));
+      (watcher ?? written) === undefined && (yield* tryPutPacked(this.#writes, this.codec, rows));
     if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putRow(row)));
   }
 
@@ -384,9 +393,9 @@ export class TableWriter {
     if (isMoved) {
       const there = yield* wait(txn.get(newKey, codec.fence));
       if (there !== undefined) throw this.#duplicate(this.table.primary, after);
-      yield* wait(txn.delete(key, codec.fence));
+      yield* wait(this.#writes.delete(key, codec.fence));
     }
-    yield* wait(txn.put(newKey, codec.encodeValue(after), codec.fence));
+    yield* wait(this.#writes.put(newKey, codec.encodeValue(after), codec.fence));
     for (const index of codec.indexes) {
       const move = { oldPieces, newPieces };
       if (index.index.isInverted) yield* this.#moveEntries(index, before, after, move);
@@ -403,7 +412,7 @@ export class TableWriter {
   /** Fast path of `update` for a change that affects neither the primary key nor any index entry. */
   replace(key: Key, after: Row): MaybePromise<void> {
     this.checkRow(after, 'update');
-    return this.#ports.txn.put(key, this.codec.encodeValue(after), this.codec.fence);
+    return this.#writes.put(key, this.codec.encodeValue(after), this.codec.fence);
   }
 
   /** Deletes the row with this key. The caller must have locked it. */
@@ -419,14 +428,15 @@ export class TableWriter {
 
   /** The part of `remove` that deletes the row and its index entries. */
   erase(key: Key, before: Row): MaybePromise<void> {
-    const { txn } = this.#ports;
     const { fence, indexes } = this.codec;
     this.#ports.written?.add(key);
-    let done = txn.delete(key, fence);
+    let done = this.#writes.delete(key, fence);
     const pieces = indexes.length === 0 ? '' : this.codec.piecesOfKey(key);
     for (const index of indexes) {
       const entries = index.entries(before, pieces);
-      done = thenMaybe(done, () => eachMaybe(entries, ({ key }) => txn.delete(key, fence)));
+      done = thenMaybe(done, () =>
+        eachMaybe(entries, ({ key }) => this.#writes.delete(key, fence)),
+      );
     }
     return done;
   }
@@ -467,13 +477,12 @@ export class TableWriter {
   }
 
   #putRow(row: Row): MaybePromise<void> {
-    const { txn } = this.#ports;
     const { codec } = this;
     const pieces = codec.primaryPieces(row);
     const key = codec.keyOfPieces(pieces);
     this.#ports.watcher?.inserted(row, key);
     this.#ports.written?.add(key);
-    let done = txn.put(key, codec.encodeValue(row), codec.fence);
+    let done = this.#writes.put(key, codec.encodeValue(row), codec.fence);
     for (const index of codec.indexes) {
       const entries = index.entries(row, pieces);
       done = thenMaybe(done, () => this.#putAll(entries));
@@ -482,8 +491,7 @@ export class TableWriter {
   }
 
   #putAll(entries: readonly IndexEntry[]): MaybePromise<void> {
-    const { txn } = this.#ports;
-    return eachMaybe(entries, ({ key, value }) => txn.put(key, value, this.codec.fence));
+    return eachMaybe(entries, ({ key, value }) => this.#writes.put(key, value, this.codec.fence));
   }
 
   /** Updates the entries of a row in an inverted index. Only the entries that differ are written. */
@@ -497,7 +505,7 @@ export class TableWriter {
     if (oldPieces === newPieces && index.ordinals.every(isSame)) return;
     const gone = new Set(index.entries(before, oldPieces).map(({ key }) => key));
     const added = index.entries(after, newPieces).filter(({ key }) => !gone.delete(key));
-    yield* wait(eachMaybe([...gone], (key) => this.#ports.txn.delete(key, this.codec.fence)));
+    yield* wait(eachMaybe([...gone], (key) => this.#writes.delete(key, this.codec.fence)));
     yield* wait(this.#putAll(added));
   }
 
@@ -515,7 +523,7 @@ export class TableWriter {
       if (old === undefined || next === undefined) return;
       const hasOtherColumns = index.holdsColumns && Buffer.compare(old.value, next.value) !== 0;
       if (oldPieces !== newPieces || hasOtherColumns) {
-        yield* wait(txn.put(next.key, next.value, fence));
+        yield* wait(this.#writes.put(next.key, next.value, fence));
       }
       return;
     }
@@ -523,8 +531,8 @@ export class TableWriter {
       const there = yield* wait(txn.get(next.key, fence));
       if (there !== undefined) throw this.#duplicate(index.index, after);
     }
-    if (old !== undefined) yield* wait(txn.delete(old.key, fence));
-    if (next !== undefined) yield* wait(txn.put(next.key, next.value, fence));
+    if (old !== undefined) yield* wait(this.#writes.delete(old.key, fence));
+    if (next !== undefined) yield* wait(this.#writes.put(next.key, next.value, fence));
   }
 
   /**

@@ -14,6 +14,7 @@ import { CLASS } from '../../catalog/system/oids.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { dropAll } from '../../ddl/drop.ts';
+import { requireNoFencedTables } from '../../ddl/fenced-tables.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { extensionOfFunction } from '../../functions/extension-functions.ts';
@@ -178,6 +179,7 @@ export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry
   const { catalog } = editor.ports;
   if (extension.name === PG_STAT_STATEMENTS) yield* setStatementStatsEnabled(editor, false);
   if (extension.name === COORD) yield* setHasCoord(editor, false);
+  if (extension.name === COORD) yield* requireNoFencedTables(editor);
   yield* catalog.removeExtension(extension.name);
   yield* invalidateOverloads(editor, extension.name);
   yield* catalog.writeComment({

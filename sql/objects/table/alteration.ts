@@ -22,6 +22,7 @@ import type { Reference } from './constraints/foreign-keys.ts';
 import { updateReferencedTables, verifyReference } from './constraints/foreign-keys.ts';
 import { changeTable, tableWithId } from './partitions/inheritance-links.ts';
 import { requireExecuteOnIndex } from '../../ddl/execute-privileges.ts';
+import { requireTokenUnlessEmpty } from '../../ddl/fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
@@ -102,6 +103,7 @@ function* finish(alteration: Alteration): Steps<void> {
   if (isMoved) builder.renewSecondaryIndexes();
   bindIndexesAgain(editor, builder);
   const after = builder.finish();
+  if (changesValues(alteration)) yield* requireTokenUnlessEmpty(editor, before);
   for (const check of checksOf(editor, after, rewrite)) {
     yield* editor.ports.yieldIfDue();
     bindAgain(editor, after, check);
@@ -123,6 +125,16 @@ function* finish(alteration: Alteration): Steps<void> {
     yield* editor.ports.yieldIfDue();
     yield* verify();
   }
+}
+
+/** Whether existing rows gain, change or lose a value. A new column of NULLs and a new primary key do not count. */
+function changesValues({ before, builder, rewrite }: Alteration): boolean {
+  if ((rewrite?.size ?? 0) > 0) return true;
+  const lost = new Set(before.columns.filter(({ isHidden }) => !isHidden).map(({ id }) => id));
+  const filled = builder.columns.filter(
+    ({ id, missing }) => !lost.delete(id) && (missing ?? null) !== null,
+  );
+  return lost.size + filled.length > 0;
 }
 
 /** Returns the CHECK constraints that read a rewritten column, whose values and type may have changed. */

@@ -34,6 +34,7 @@ import { columnReferences } from './columns/kind.ts';
 import { referencesToAncestors, updateReferencedTables } from './constraints/foreign-keys.ts';
 import { constraintReferences } from './constraints/kind.ts';
 import { indexReferences } from './indexes/kind.ts';
+import { requireTokenToDrop } from './partitions/inheritance-fencing.ts';
 import { removeChildFromParent } from './partitions/inheritance-links.ts';
 
 export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
@@ -80,6 +81,7 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
   *drop(editor, table, isDropped) {
     const stays = (id: number): boolean => !isDropped(addressAt('relation', id));
     editor.requireNotInUse(table, 'DROP TABLE');
+    yield* requireTokenToDrop(editor, table, stays);
     yield* editor.remove(table);
     yield* removeReplicaCount(editor, table);
     yield* editor.discard(table, [table.primary, ...table.indexes]);

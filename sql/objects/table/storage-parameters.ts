@@ -1,17 +1,18 @@
 /**
  * Storage parameters: the WITH (...) clause of tables and indexes. Names and values are validated as in PostgreSQL, and
  * appear in the system catalogs. There are no heap pages, so the only table parameters with an effect are those that
- * control automatic ANALYZE and the number of replicas.
+ * control automatic ANALYZE, the number of replicas and fencing.
  */
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { FENCED_BY } from '../../catalog/tables/fenced-by.ts';
 import type { IndexMethod } from '../../catalog/tables/operator-classes.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
 
 interface Kind {
-  readonly type: 'boolean' | 'integer' | 'real' | 'cleanup' | 'replicas';
+  readonly type: 'boolean' | 'integer' | 'real' | 'cleanup' | 'replicas' | 'lock name';
   readonly min?: number;
   readonly max?: number;
 }
@@ -50,6 +51,7 @@ const TABLE: ReadonlyMap<string, Kind> = new Map([
   ['parallel_workers', within(0, 1024)],
   ['user_catalog_table', BOOLEAN],
   ['replicas', REPLICAS],
+  [FENCED_BY, { type: 'lock name' }],
 ]);
 const FILLFACTOR = ['fillfactor', within(10, 100)] as const;
 const INDEX: Readonly<Record<IndexMethod, ReadonlyMap<string, Kind>>> = {
@@ -184,8 +186,13 @@ function check(
     if (kind === undefined) throw invalid(`unrecognized parameter "${shown}"`);
     if (seen.has(name)) throw invalid(`parameter "${shown}" specified more than once`);
     seen.add(name);
-    checkValue(shown, kind, value ?? 'true');
+    if (kind.type === 'lock name') checkLockParameter(name, value);
+    else checkValue(shown, kind, value ?? 'true');
   }
+}
+
+function checkLockParameter(name: string, value = ''): void {
+  if (value === '') throw invalid(`option "${name}" requires the name of a lock`);
 }
 
 function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: string): void {

@@ -8,6 +8,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Truncate } from '../../parser/ast/ast-change.ts';
 import { referencesTo, referencesToAncestors } from './constraints/foreign-keys.ts';
 import { descendantsOf } from './partitions/inheritance-links.ts';
+import { requireFencingToken } from '../../ddl/fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 /**
@@ -29,6 +30,7 @@ function* empty(
     // Read the table again, because a TRUNCATE trigger may have changed it.
     const table = yield* catalog.descriptorInTxn(id);
     if (table?.kind !== 'table') continue;
+    yield* requireFencingToken(editor, table);
     const builder = TableBuilder.change(table);
     builder.renewIndexes();
     yield* editor.write(builder.finish());

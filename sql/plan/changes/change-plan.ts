@@ -60,6 +60,7 @@ import { isBeforeRow, pointTriggers, triggersOfChange } from '../points/point-tr
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import { createInheritanceWriter, treeOfChange } from './inheritance-writing.ts';
 import { wait } from '../../../src/base/steps.ts';
+import { fencedBy } from '../../catalog/tables/fenced-by.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
@@ -94,7 +95,9 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   const ofViews = viewChecks(builder, change);
   const shapes = rowShapesOf(change);
   const rules = { checks: [...builder.checksOf(table), ...ofViews], shapes };
-  const { isLinked, write, ...node } = partsOf(builder, change, rules);
+  const { isLinked, write, ...parts } = partsOf(builder, change, rules);
+  // A row program may run at a leader, which does not know the transaction's fencing tokens.
+  const node = fencedBy(table) === undefined ? parts : { ...parts, point: undefined };
   const named = tableChangeOf(change);
   const runWith = (writerOf: WriterIn): ChangeNode['run'] => {
     const change = { named, writerOf, write };

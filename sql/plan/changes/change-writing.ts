@@ -171,6 +171,7 @@ export function writerFor(
   const { execution } = frame;
   return new TableWriter(table, {
     txn: txnOf(frame),
+    lockGuard: execution.related.lockGuard,
     lock: execution.lock,
     format: execution.evalContext,
     shapes,

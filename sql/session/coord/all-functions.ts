@@ -3,9 +3,11 @@ import { must } from '../../../src/base/assert.ts';
 import { COORD, COORD_TABLES } from '../../coord/coord-schema.ts';
 import type { CoordFunction } from './coord-function.ts';
 import { NEXT_FUNCTION } from './counters.ts';
+import { FENCE_FUNCTION } from './fence.ts';
 import { REVISION_FUNCTION } from './revision.ts';
 
 const FUNCTIONS: readonly CoordFunction[] = [
+  FENCE_FUNCTION,
   NEXT_FUNCTION,
   REVISION_FUNCTION, //
 ];

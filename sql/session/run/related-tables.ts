@@ -11,6 +11,7 @@ import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
+import { SessionLockGuard } from '../coord/session-lock-guard.ts';
 import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
@@ -31,6 +32,7 @@ export function relatedTables(
     },
     forget: (id) => catalogCache.forget(id),
     triggers,
+    lockGuard: new SessionLockGuard(ctx),
     countChanges(id, rows): void {
       ctx.block?.changes.add(id, rows);
       if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);

@@ -43,7 +43,6 @@ import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { withCatalog, findRelation, findTable, sequenceNames } from '../catalog/table-lookup.ts';
 import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
-import { relatedTables } from '../run/related-tables.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { isPartitioned, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { currentPartitionTree } from '../../exec/constraints/partition-references.ts';
@@ -245,7 +244,7 @@ function* requireExecuteOnInsert(
 }
 
 function* writerInto(
-  ctx: CatalogContext & SessionWith<'routines' | 'triggers' | 'shared.planner'>,
+  ctx: CatalogContext & SessionWith<'related'>,
   { table, tree, references, scope }: CopyInto & { readonly scope: ChangeScope },
   ordinals: readonly number[],
   format: SessionEvalContext,
@@ -255,10 +254,10 @@ function* writerInto(
   const shapes = { insert: shape, update: shape };
   const ports = { txn, lock: lockOptions(ctx), format, shapes, isInBlock };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
-    const checks = relatedTables(ctx).checksOf(each, format);
+    const checks = ctx.related.checksOf(each, format);
     const isWatched = checksNewRows(each) || scope.watches(each);
     const watcher = isWatched ? yield* references.watcherOf(scope, each) : undefined;
-    return new TableWriter(each, { ...ports, checks, watcher });
+    return new TableWriter(each, { ...ports, checks, watcher, lockGuard: ctx.related.lockGuard });
   };
   if (isTableOfView(table)) return new ViewWriter(table, scope);
   if (tree === undefined) return yield* writerOf(table);

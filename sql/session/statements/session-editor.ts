@@ -56,6 +56,7 @@ export function makeEditor(
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
+    lockGuard: ctx.related.lockGuard,
     kinds: KINDS,
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.routines.isChanging(tableId),

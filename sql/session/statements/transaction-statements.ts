@@ -16,6 +16,7 @@ import type {
   SetTransaction,
   TransactionModes,
 } from '../../parser/ast/ast-statement.ts';
+import { blameStaleToken } from '../coord/stale-tokens.ts';
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';
@@ -235,7 +236,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
     yield* rollBackAndWait(ctx);
-    throw error;
+    throw yield* blameStaleToken(ctx, block.fencingTokens, error);
   }
   endCommitted(ctx, block);
   if (ctx.notifications.count > 0) yield* ctx.notifications.afterCommit();

@@ -24,6 +24,8 @@ export interface BlockMark {
   /** Number of LISTEN, UNLISTEN and NOTIFY actions queued before the mark. */
   readonly notificationCount: number;
   readonly tableLocks: readonly TableLock[];
+  /** Number of fencing tokens accepted before the mark. */
+  readonly tokenCount: number;
 }
 
 /** The state of a transaction block before its first query, to which a replay returns. */

@@ -98,6 +98,10 @@ export class TemporaryTxn implements SessionTxn {
     return keys.map((key) => this.#store.rows.get(key) !== undefined);
   }
 
+  requireRow(key: Key, table: TableFence): MaybePromise<Value> {
+    return isTemporaryTable(table) ? this.#store.rows.get(key) : this.#txn.requireRow(key, table);
+  }
+
   wrote(key: Key): boolean {
     return isTemporaryId(tableIdOf(key) ?? 0) ? this.#store.wrote(key) : this.#txn.wrote(key);
   }

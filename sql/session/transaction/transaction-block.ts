@@ -29,6 +29,7 @@ import type { Settings, SettingsMark } from '../settings/settings.ts';
 import { ChangeCounts } from '../../statistics/change-counts.ts';
 import type { TransactionModes } from '../../parser/ast/ast-statement.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import type { FencingTokens } from './fencing-tokens.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import { bytesSince } from '../settings/settings.ts';
@@ -60,6 +61,8 @@ export class TransactionBlock {
   changes = new ChangeCounts();
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
+  /** Undefined until the block calls `coord.fence`. */
+  fencingTokens: FencingTokens | undefined;
   /** The value of `pg_current_xact_id()`. It is assigned on first use. */
   number: bigint | undefined;
   /** The snapshot that other transactions can import until this one ends. */
@@ -178,6 +181,7 @@ export class TransactionBlock {
       portalCount: this.#portals.count,
       notificationCount: this.#notifications.count,
       tableLocks: this.tableLocks,
+      tokenCount: this.fencingTokens?.count ?? 0,
     };
   }
 
@@ -209,6 +213,7 @@ export class TransactionBlock {
     this.#portals.closeSince(mark.portalCount);
     this.#notifications.undoSince(mark.notificationCount);
     this.tableLocks = mark.tableLocks;
+    this.fencingTokens?.rollbackTo(mark.tokenCount);
     this.catalog.rollbackTo(mark.catalog);
     this.deferred.rollbackTo(mark.deferred);
     settings.rollbackTo(mark.settings);
@@ -281,14 +286,14 @@ export class TransactionBlock {
    * locks. The replay's savepoints come after them, so a replayed ROLLBACK TO cannot release them.
    */
   beginReplay(start: BlockStart, settings: Settings): SetAside {
-    const { isExplicit, isReadOnly, isFresh, changes, tableLocks, catalog } = this;
+    const { isExplicit, isReadOnly, isFresh, changes, tableLocks, fencingTokens, catalog } = this;
     const { isAtSnapshot } = catalog;
     const [savepoints, deferred, oldSettings] = [this.#savepoints, this.#deferred, settings.mark()];
     const advisoryCount = this.#advisory.count;
     const notifications = this.#notifications.beginReplay();
     const mark = this.txn.mark();
     this.#savepoints = start.savepoints.map((each) => ({ ...each, mark, advisoryCount, bytes: 0 }));
-    this.#deferred = this.routinesInForce = undefined;
+    this.#deferred = this.routinesInForce = this.fencingTokens = undefined;
     [this.isExplicit, this.isReadOnly, this.isFresh] = [start.isExplicit, start.isReadOnly, true];
     [this.changes, this.tableLocks] = [new ChangeCounts(), NO_LOCKS];
     catalog.useNewest();
@@ -317,7 +322,7 @@ export class TransactionBlock {
         this.#dropSavepoints(0);
         [this.#savepoints, this.#deferred] = [savepoints, deferred];
         [this.isExplicit, this.isReadOnly, this.isFresh] = [isExplicit, isReadOnly, isFresh];
-        [this.changes, this.tableLocks] = [changes, tableLocks];
+        [this.changes, this.tableLocks, this.fencingTokens] = [changes, tableLocks, fencingTokens];
         if (isAtSnapshot) catalog.useSnapshot();
         else catalog.useNewest();
         settings.rollbackTo(oldSettings);

@@ -397,6 +397,11 @@ export interface SessionTxn extends KvTxn {
    * just takes the lock. A transaction begun with `asOf` behaves this way from the start.
    */
   pinSnapshot(): MaybePromise<Timestamp>;
+  /**
+   * Checks a key like `haveRows`, and returns the row's value, which is not validated. The existence check stays in the
+   * read set for the rest of the transaction: neither `forgetReads` nor `restart` removes it.
+   */
+  requireRow(key: Key, table: TableFence): MaybePromise<Uint8Array | undefined>;
   /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
   beginStatement(statement: TxnStatement): void;
   /**

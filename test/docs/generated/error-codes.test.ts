@@ -60,6 +60,10 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     '`NOWAIT` found a locked row, or a lock wait timed out. Schema changes [time out](limits.md#transactions) even without `lock_timeout`.',
     'Roll back, and retry later.',
   ],
+  '55Q01': [
+    'The [fencing token](coord.md#fencing) is stale, or a write to a `fenced_by` table has none.',
+    'Do not retry with the same token. Acquire the lock again.',
+  ],
   '57P01': [
     'The node is stopping, or an administrator terminated the session. A node also ends a session that may have lost advisory locks or notifications in a network partition.',
     'Connect to another node. Take the locks and run `LISTEN` again.',

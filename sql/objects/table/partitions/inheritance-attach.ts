@@ -15,6 +15,7 @@ import type { InheritanceAction } from '../../../parser/ast/ast-partition.ts';
 import type { QualifiedName } from '../../../parser/ast/ast.ts';
 import { referencesToAncestors, verifyReference } from '../constraints/foreign-keys.ts';
 import { inheritedTwice } from './inheritance-create.ts';
+import { fenceNewChild, requireTokenToDetach } from './inheritance-fencing.ts';
 import { changeTable, descendantsOf, link, tableWithId, unlink } from './inheritance-links.ts';
 import { propagateToChildren } from './inheritance-propagation.ts';
 import { requireCompatibleChild, inheritableChecks, wrongTable } from './inheritance-rules.ts';
@@ -44,6 +45,7 @@ export function* applyInheritanceAction(
       const message = `relation "${other.name}" is not a parent of relation "${table.name}"`;
       throw new SqlError(SQLSTATE.UNDEFINED_TABLE, message);
     }
+    yield* requireTokenToDetach(editor, other, table.id);
     yield* unlink(editor, other.id, table.id);
   }
 }
@@ -76,6 +78,7 @@ function* attach(
     });
   });
   yield* link(editor, parent.id, child.id, bound);
+  yield* fenceNewChild(editor, parent, child.id);
 }
 
 function* rejectInheritanceCycle(
@@ -106,6 +109,7 @@ function* detach(
   }
   editor.requireNotInUse(child, 'ALTER TABLE');
   const references = yield* referencesToAncestors(editor, child);
+  yield* requireTokenToDetach(editor, parent, child.id);
   yield* unlink(editor, parent.id, child.id);
   yield* propagateToChildren(editor);
   for (const { from, key } of references) {
@@ -159,6 +163,7 @@ function* inherit(
   requireCompatibleChild(parent, child);
   checkTriggersAllowParent(child, 'an inheritance child');
   yield* link(editor, parent.id, child.id);
+  yield* fenceNewChild(editor, parent, child.id);
 }
 
 function* indexNamed(editor: SchemaEditor, name: QualifiedName): Steps<IndexOf> {

@@ -26,6 +26,7 @@ import {
   inheritableChecks,
   wrongTable,
 } from './inheritance-rules.ts';
+import { fenceNewChild } from './inheritance-fencing.ts';
 import { boundOf, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 
@@ -59,6 +60,7 @@ export function* createTableWithInheritance(
     const bound =
       partitionOf && (yield* boundOf({ editor, parent, name, spec: partitionOf.bound }));
     yield* link(editor, id, table.id, bound);
+    yield* fenceNewChild(editor, parent, table.id);
   }
 }
 

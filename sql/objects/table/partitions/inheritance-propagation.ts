@@ -22,6 +22,7 @@ import { alterWith } from '../alteration.ts';
 import type { Reference } from '../constraints/foreign-keys.ts';
 import { verifyReference } from '../constraints/foreign-keys.ts';
 import { inheritCheck } from './inheritance-checks.ts';
+import { propagateFencedBy } from './inheritance-fencing.ts';
 import { changeInheritance, parentsOf, tableWithId } from './inheritance-links.ts';
 import {
   checkInheritedPartsKept,
@@ -45,6 +46,7 @@ export function* propagateToChildren(editor: SchemaEditor): Steps<void> {
       if (before?.family?.parentIds.includes(parent.id) === true)
         checkInheritedPartsKept(parent, before, table);
     }
+    yield* propagateFencedBy(editor, table, before);
     for (const child of affectedChildren(table, before))
       yield* propagateToChild(editor, table, child, unverified);
   }

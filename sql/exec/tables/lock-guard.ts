@@ -1,0 +1,72 @@
+/**
+ * Refuses writes to a `fenced_by` table that lack a fencing token (COORD-3). A `TableWriter` can write only through
+ * `guardedWrites`, so the check covers every statement and route. A writer without a guard cannot write such a table.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { fencedBy } from '../../catalog/tables/fenced-by.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+
+/** The session's answers about its current transaction. */
+export interface LockGuard {
+  /** Whether the transaction has passed a token of the lock to `coord.fence`, and has not released the lock since. */
+  hasToken(lock: string): MaybePromise<boolean>;
+  /** Whether the session is restoring a dump, and may therefore load or drop the table without a token. */
+  isRestoring(table: TableDescriptor, action: 'load' | 'drop'): Steps<boolean>;
+}
+
+export type RowWrites = Pick<KvTxn, 'put' | 'delete' | 'putPacked'>;
+
+export interface GuardedWrites extends RowWrites {
+  /** Throws if a write would be refused now. Absent if the table is not fenced. */
+  readonly requireToken?: () => MaybePromise<void>;
+}
+
+/** Returns the transaction itself for a table that is not fenced, which therefore pays nothing per row. */
+export function guardedWrites(
+  table: TableDescriptor,
+  txn: RowWrites,
+  guard: LockGuard | undefined,
+): GuardedWrites {
+  const lock = fencedBy(table);
+  if (lock === undefined) return txn;
+  let isRestoring = false;
+  const requireRestore = (): MaybePromise<void> =>
+    thenMaybe(guard !== undefined && run(guard.isRestoring(table, 'load')), (isAllowed) => {
+      if (!isAllowed) throw missingToken(table, lock);
+      isRestoring = true;
+    });
+  const requireToken = (): MaybePromise<void> =>
+    thenMaybe(isRestoring || (guard?.hasToken(lock) ?? false), (isAllowed) =>
+      isAllowed ? undefined : requireRestore(),
+    );
+  const writes: GuardedWrites = {
+    requireToken,
+    put: (key, value, fence) => thenMaybe(requireToken(), () => txn.put(key, value, fence)),
+    delete: (key, fence) => thenMaybe(requireToken(), () => txn.delete(key, fence)),
+  };
+  if (txn.putPacked === undefined) return writes;
+  return {
+    ...writes,
+    putPacked: (part, fence) =>
+      thenMaybe(requireToken(), () => must(txn.putPacked).call(txn, part, fence)),
+  };
+}
+
+export function missingToken({ schema, name }: TableDescriptor, lock: string): SqlError {
+  return new SqlError(
+    SQLSTATE.STALE_FENCING_TOKEN,
+    `cannot change table "${name}" without a current fencing token of lock "${lock}"`,
+    {
+      schema,
+      table: name,
+      hint: 'Acquire the lock, and pass its token to coord.fence earlier in the same transaction.',
+    },
+  );
+}
