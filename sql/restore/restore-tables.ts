@@ -14,6 +14,7 @@ import type { ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.t
 import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { updateGraph } from '../ddl/dependency-graph.ts';
+import { checkFencedTable } from '../ddl/fenced-tables.ts';
 import { kindOfDescriptor, referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { inheritReplicaCount } from '../ddl/table-replicas.ts';
@@ -81,7 +82,9 @@ export function* planTables(
   for (const before of selected.tables.values()) {
     const planned = must(objects.get(ids.of(before.id))) as TableDescriptor;
     yield* editor.requireNoTypeNamed(planned.schema, planned.name);
-    tables.push({ before, after: yield* keys.resolve({ before, after: planned }, from) });
+    const after = yield* keys.resolve({ before, after: planned }, from);
+    yield* checkFencedTable(editor, undefined, after);
+    tables.push({ before, after });
   }
   return {
     tables,

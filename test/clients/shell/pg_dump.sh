@@ -28,3 +28,12 @@ pg_restore --clean --if-exists -d "$1" "$dir/parallel"
 dump "$1" "$dir/fourth.sql"
 diff "$dir/first.sql" "$dir/fourth.sql"
 test "$(psql -qXAt -c 'SELECT count(*) FROM debtor' "$1")" = 2
+
+# A dump sets fenced_by before it loads the rows. PostgreSQL does not have the extension.
+test -n "$(psql -qXAt -c "SELECT 1 FROM pg_available_extensions WHERE name = 'coord'" "$1")" || exit 0
+psql -qX -c "CREATE EXTENSION coord; CREATE TABLE fenced AS SELECT 1 AS id;
+  ALTER TABLE fenced ADD PRIMARY KEY (id), SET (fenced_by = 'billing')" "$1"
+pg_dump -Fc -t fenced "$1" > "$dir/fenced"
+pg_restore -j2 --clean -d "$1" "$dir/fenced"
+test "$(psql -qXAt -c "SELECT id, reloptions FROM fenced, pg_class WHERE relname = 'fenced'" "$1")" = '1|{fenced_by=billing}'
+psql -qX -c 'DROP TABLE fenced; DROP EXTENSION coord' "$1"
