@@ -93,7 +93,7 @@ function sqlErrorOf(error: KvError): SqlError {
         {
           ...cause,
           detail: detailOf(error),
-          hint: 'The transaction may have committed, or may still commit. Retry it only if applying it twice is harmless or would be detected.',
+          hint: 'The transaction may have committed, or may still commit. Retry it only if applying it twice is harmless or would be detected. If it was named with coord.name_transaction(), ask coord.transaction_outcome().',
         },
       );
     case 'lock_timeout':

@@ -13,6 +13,7 @@ import { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import type { GraphState } from '../catalog/store/schema-version.ts';
 import { encodeSchemaVersion } from '../catalog/store/schema-version.ts';
 import { CLASS } from '../catalog/system/oids.ts';
+import { COORD } from '../coord/coord-schema.ts';
 import { rebuildGraphIfStale } from '../ddl/dependency-graph.ts';
 import { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -20,6 +21,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';
 import { writeCopy, writeDatabaseExists } from '../objects/database/contents.ts';
 import { checkNewDatabase } from '../objects/database/database-changes.ts';
+import { requireCoordVersion } from '../objects/extension/coord-extension.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import type { Restore, RestorePlan, TableLoad } from './restore-plan.ts';
 import { EARLIER_TIME_HINT, noteUnfinishedIndexes } from './restore-plan.ts';
@@ -93,6 +95,7 @@ export function* planContents(
   roles: RoleMap,
 ): Steps<DatabaseContents> {
   const { ids, cluster } = restore;
+  if (source.extensions.some(({ name }) => name === COORD)) requireCoordVersion(editor);
   const parts = topLevelParts(rolesIn(cluster.roles, source.oid));
   const others = [...source.schemas, ...source.extensions, ...parts.defaults].map(({ oid }) => oid);
   const stored: LocalDescriptor[] = [];

@@ -28,8 +28,9 @@ export interface RestorePlan {
 }
 
 /**
- * Checks a restore against the live catalog, without changing it. It runs before any row is loaded, and again in the
- * transaction that publishes. The tables and their new ids depend only on the backup, so they are the same each time.
+ * Checks a restore against the live catalog, and changes nothing but what coord-objects.ts describes. It runs before
+ * any row is loaded, and again in the transaction that publishes. The tables and their new ids depend only on the
+ * backup, so they are the same each time.
  */
 export type RestorePlanner = (editor: SchemaEditor) => Steps<RestorePlan>;
 

@@ -20,6 +20,7 @@ import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { inheritReplicaCount } from '../ddl/table-replicas.ts';
 import { extensionOfFunction } from '../functions/extension-functions.ts';
 import { unusedFence } from '../objects/database/contents.ts';
+import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';
 import { createExtension } from '../objects/extension/extensions.ts';
 import { extensionOfMember } from '../objects/extension/kind.ts';
 import { withObject } from '../objects/role/owners.ts';
@@ -30,6 +31,7 @@ import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
+import { installCoordIfUsed } from './coord-objects.ts';
 import { mapNodes } from './descriptor-nodes.ts';
 import { LiveForeignKeys } from './live-foreign-keys.ts';
 import { LiveObjects } from './live-objects.ts';
@@ -45,6 +47,7 @@ export interface TablesRequest {
   readonly source: BackupDatabase;
   readonly tables: readonly RestoredTable[];
   readonly dropsForeignKeys: boolean;
+  readonly scripts: ExtensionScripts;
 }
 
 /** The objects to create, by their new ids. */
@@ -53,12 +56,13 @@ type Objects = Map<number, Ownable>;
 export function* planTables(
   editor: SchemaEditor,
   restore: Restore,
-  { source, tables: wanted, dropsForeignKeys }: TablesRequest,
+  { source, tables: wanted, dropsForeignKeys, scripts }: TablesRequest,
 ): Steps<RestorePlan> {
   const { ids } = restore;
   const live = new LiveObjects(editor, source);
   const roles = rolesByName(restore, yield* editor.rolesInTxn(), editor.ports.user.oid);
   const selected = selectTables(editor, restore, source, wanted);
+  yield* installCoordIfUsed(editor, scripts, source, selected.tables.values());
   const needed = yield* findNeeded(editor, source, selected.tables, live);
   const named = [...(yield* withNewNames(editor, selected, needed.created)).values()];
   const extensions = yield* missingExtensions(editor, source, named);

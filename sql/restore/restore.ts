@@ -18,6 +18,7 @@ import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { indexesOf } from '../objects/database/contents.ts';
+import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';
 import type { SweeperEnv } from '../objects/table/indexes/garbage-sweeper.ts';
 import {
   beginLoad,
@@ -47,6 +48,7 @@ export interface RestorePorts extends BackupSource, SweeperEnv {
   readonly kv: KvClient;
   readonly objectIds: ObjectIds;
   readonly signal: AbortSignal;
+  readonly scripts: ExtensionScripts;
   pause(): Promise<void>;
   /** Runs `work` in a transaction and commits it. It is called again after a conflict. */
   inTransaction(work: (editor: SchemaEditor) => Steps<void>): Steps<void>;
@@ -116,7 +118,12 @@ function* plannerOf(
   const source = must((yield* readDatabases(ports, [database.oid]))[0]);
   if (target.kind === 'tables')
     return (editor) =>
-      planTables(editor, restore, { source, tables: target.tables, dropsForeignKeys });
+      planTables(editor, restore, {
+        source,
+        tables: target.tables,
+        dropsForeignKeys,
+        scripts: ports.scripts,
+      });
   const oid = yield* wait(ports.objectIds.next());
   const wanted = { database, source, oid, name: target.newName ?? target.name };
   return (editor) => planDatabase(editor, restore, wanted);

@@ -56,8 +56,14 @@ export function selectTables(
       const message = `table "${writtenName(name)}" is specified more than once`;
       throw new SqlError(SQLSTATE.DUPLICATE_TABLE, message);
     }
+    if (table.extensionOid !== undefined && newName === undefined) {
+      throw notSupported(
+        `cannot restore table ${fullName(table)} on its own, because it belongs to an extension`,
+        'Restore it under another name with AS, and copy its rows. Or use RESTORE DATABASE.',
+      );
+    }
     listed.set(table.id, newName);
-    stored.set(table.id, table);
+    stored.set(table.id, { ...table, extensionOid: undefined, initialAcl: undefined });
   }
   // The loop also visits the descendants that it adds.
   for (const table of stored.values()) {

@@ -5,10 +5,13 @@ import type { CoordFunction } from './coord-function.ts';
 import { NEXT_FUNCTION } from './counters.ts';
 import { FENCE_FUNCTION } from './fence.ts';
 import { REVISION_FUNCTION } from './revision.ts';
+import { NAME_TRANSACTION_FUNCTION, TRANSACTION_OUTCOME_FUNCTION } from './transaction-outcomes.ts';
 
 const FUNCTIONS: readonly CoordFunction[] = [
   FENCE_FUNCTION,
   NEXT_FUNCTION,
+  NAME_TRANSACTION_FUNCTION,
+  TRANSACTION_OUTCOME_FUNCTION,
   REVISION_FUNCTION, //
 ];
 

@@ -69,7 +69,7 @@ export function* requireRowAllowed(
 ): Steps<void> {
   if (yield* isRowAllowed(ctx, table, command, row)) return;
   throw denied(`permission denied for ${object}`).with({
-    detail: `The row security policies of table ${COORD}.${table.name} do not allow ${command.toUpperCase()} on its row.`,
+    detail: `The row security policies of table ${COORD}.${table.name} do not allow access to its row.`,
   });
 }
 

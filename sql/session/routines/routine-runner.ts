@@ -113,13 +113,18 @@ export class RoutineRunner implements SessionRoutines {
   *around<T>(changing: readonly TableDescriptor[], statement: Steps<T>): Steps<T> {
     const block = this.#block;
     const mark = block.mark(this.#ctx.settings);
+    const { name } = block;
     if (!this.isRunning) this.inserts.beginStatement();
     this.#changing.push(changing);
     try {
       return yield* statement;
     } catch (error) {
       this.inserts.forget();
-      if (canRestart(error)) block.rollbackSessionState(mark, this.#ctx.settings);
+      if (canRestart(error)) {
+        block.rollbackSessionState(mark, this.#ctx.settings);
+        // The restarted statement may compute another name.
+        block.name = name;
+      }
       throw error;
     } finally {
       this.#changing.pop();

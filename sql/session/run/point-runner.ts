@@ -299,7 +299,7 @@ export class PointRunner {
 }
 
 function commit(ctx: SessionContext, block: TransactionBlock): MaybePromise<void> {
-  if (block.hasUnchecked) return run(commitBlock(ctx));
+  if (block.hasUnchecked || block.name !== undefined) return run(commitBlock(ctx));
   return thenMaybe(block.txn.commit(), () => endCommitted(ctx, block));
 }
 

@@ -52,6 +52,7 @@ export function* runRestore(
   job: Job,
   { target, location, asOf: clause, options: given }: RestoreStatement,
   mode: RunMode,
+  scripts: RestorePorts['scripts'],
 ): Steps<string> {
   const backups = requireBackups(ctx, TAG);
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
@@ -79,6 +80,7 @@ export function* runRestore(
       kv: shared.kv,
       objectIds: shared.objectIds,
       scheduler: shared.env.scheduler,
+      scripts,
       snapshot,
       signal,
       pause: ctx.pause,

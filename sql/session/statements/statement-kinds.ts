@@ -145,6 +145,8 @@ function applyElement(editor: SchemaEditor, element: Statement): Steps<void> {
   return must(statementKind(element.kind).apply)(editor, element);
 }
 
+const SCRIPTS = { coord: coordScript, apply: applyElement };
+
 function routineTag({ kind, word }: { readonly kind: string; readonly word: string }): string {
   return kind.replace('routine', word);
 }
@@ -390,15 +392,13 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'drop database': define({ ...DATABASE, inRoutine: 'top level' }),
   restore: define({
     inRoutine: 'top level',
-    run: ({ ctx }, statement, job, mode) => runRestore(ctx, job, statement, mode),
+    run: ({ ctx }, statement, job, mode) => runRestore(ctx, job, statement, mode, SCRIPTS),
     describe: (_runner, _statement, prepared) => wait(describeRestore(prepared)),
   }),
   'create schema': ddl((editor, statement) => createSchemaWith(editor, statement, applyElement)),
   'alter schema': ddl((editor, { name, owner }) => alterSchemaOwner(editor, name, owner)),
   'rename schema': ddl(renameSchema, () => 'alter schema'),
-  'create extension': ddl((editor, statement) =>
-    createExtension(editor, statement, { coord: coordScript, apply: applyElement }),
-  ),
+  'create extension': ddl((editor, statement) => createExtension(editor, statement, SCRIPTS)),
   'drop extension': ddl(dropExtension),
   drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
   comment: ddl(commentOn),

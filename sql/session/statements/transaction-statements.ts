@@ -17,6 +17,7 @@ import type {
   TransactionModes,
 } from '../../parser/ast/ast-statement.ts';
 import { blameStaleToken } from '../coord/stale-tokens.ts';
+import { explainNamedConflict, writeCommitted } from '../coord/named-commit.ts';
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';
@@ -255,6 +256,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     }
     if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
+    if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
     // Queue the notifications last, because that takes a lock that blocks every other NOTIFY until this commit ends.
     if (ctx.notifications.count > 0) {
       beforeNotify = block.txn.mark();
@@ -265,6 +267,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     return true;
   } catch (error) {
     const { replayer } = ctx;
+    yield* explainNamedConflict(ctx, block, error);
     if (replayer === undefined || !replayer.accepts(error, 'all')) throw error;
     if (beforeNotify !== undefined) block.txn.rollbackTo(beforeNotify);
     yield* replayer.replay(error);

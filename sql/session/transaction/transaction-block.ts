@@ -10,6 +10,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { SessionTxn, SetAside } from '../../../src/base/kv/kv-client.ts';
+import type { OutcomeId } from '../../coord/outcomes/outcome-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
@@ -40,6 +41,13 @@ const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;
 const NO_LOCKS: readonly TableLock[] = [];
 
+export interface TransactionName extends OutcomeId {
+  /** The id of `coord.outcomes`. */
+  readonly tableId: number;
+  /** When the name was given. */
+  readonly ts: Timestamp;
+}
+
 export class TransactionBlock {
   /** True if BEGIN started the block. False for a multi-statement message or an autocommit statement. */
   isExplicit: boolean;
@@ -65,6 +73,8 @@ export class TransactionBlock {
   fencingTokens: FencingTokens | undefined;
   /** The value of `pg_current_xact_id()`. It is assigned on first use. */
   number: bigint | undefined;
+  /** Set by `coord.name_transaction()`. Neither a rollback to a savepoint nor a replay removes it. */
+  name: TransactionName | undefined;
   /** The snapshot that other transactions can import until this one ends. */
   exported: ExportedSnapshot | undefined;
   /** IDs of the routines whose cached version has been confirmed as the newest during this block. */

@@ -20,13 +20,21 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'Quorate does not support the feature.',
     'See the [differences from PostgreSQL](differences-from-postgresql.md).',
   ],
+  '25Q01': [
+    'A transaction with the [id](coord.md#transaction-outcomes) of this one has already committed.',
+    'Do not repeat its work.',
+  ],
+  '25Q02': [
+    '`coord.transaction_outcome` has reported the [id](coord.md#transaction-outcomes) of this transaction as aborted.',
+    'Run the transaction again with a new id.',
+  ],
   '40001': [
     'The transaction conflicted with another transaction or a schema change, or lost its locks in a leader failure. It changed nothing.',
     '[Retry](../guide/transactions-and-retries.md#the-retry-loop) from `BEGIN`.',
   ],
   '40003': [
     'The node could not learn the outcome of the commit. The transaction may have committed, and may still commit.',
-    '[Check the data](../guide/transactions-and-retries.md#unknown-commit-outcomes) before you retry.',
+    '[Find out the outcome](../guide/transactions-and-retries.md#unknown-commit-outcomes) before you retry.',
   ],
   '40P01': [
     'The transaction was aborted to break a deadlock. It changed nothing.',

@@ -1,0 +1,54 @@
+/**
+ * The rows of `coord.outcomes`. A named transaction writes its row when it commits, and a question about a transaction
+ * without a row commits a tombstone. Each reads the key's absence first, so at most one of them commits. Neither takes
+ * a lock, so a question never waits for a session.
+ */
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { TableCodec } from '../../exec/tables/table-codec.ts';
+
+/** The time for which an outcome is guaranteed to be kept. */
+export const RETENTION_MS = 24 * 3_600_000;
+
+export type Outcome = 'committed' | 'aborted';
+
+export interface OutcomeId {
+  /** OID of the role. Each role has its own ids. */
+  readonly owner: number;
+  readonly id: string;
+}
+
+export function outcomeKey(outcomes: TableCodec, { owner, id }: OutcomeId): Key {
+  return outcomes.primaryKey([owner, id]);
+}
+
+export function decodeOutcome(
+  outcomes: TableCodec,
+  key: Key,
+  value: Uint8Array | undefined,
+): Outcome | undefined {
+  return value && (outcomes.readRow({ key, value })[2] === true ? 'committed' : 'aborted');
+}
+
+/** Reads an outcome at the transaction's snapshot. */
+export function* readOutcome(
+  txn: KvTxn,
+  outcomes: TableCodec,
+  id: OutcomeId,
+): Steps<Outcome | undefined> {
+  const key = outcomeKey(outcomes, id);
+  return decodeOutcome(outcomes, key, yield* wait(txn.get(key, outcomes.fence)));
+}
+
+/** Writes an outcome, after `readOutcome` has found none in the same transaction. */
+export function* writeOutcome(
+  txn: KvTxn,
+  outcomes: TableCodec,
+  id: OutcomeId,
+  { outcome, micros }: { readonly outcome: Outcome; readonly micros: bigint },
+): Steps<void> {
+  const value = outcomes.encodeValue([id.owner, id.id, outcome === 'committed', micros]);
+  yield* wait(txn.put(outcomeKey(outcomes, id), value, outcomes.fence));
+}

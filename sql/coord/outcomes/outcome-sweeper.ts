@@ -1,0 +1,137 @@
+/**
+ * Deletes the expired rows of `coord.outcomes` in one database. A node sweeps after it has started or has written an
+ * outcome, and goes on until it finds the table empty. Sweeps on several nodes may overlap.
+ *
+ * The age of a row is measured from its commit timestamp to a snapshot, so no single wall clock decides (CLOCK-4). If
+ * the cluster's clock jumps forward, the sweeper follows it only at the rate of this node's monotonic clock.
+ */
+import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
+import type { Key } from '../../../src/base/span.ts';
+import { keyAfter } from '../../../src/base/span.ts';
+import { run } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { addMs, minTimestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../src/base/assert.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import type { CoordDatabase } from '../coord-tables.ts';
+import { newestCoordTable } from '../coord-tables.ts';
+import { RETENTION_MS } from './outcome-rows.ts';
+
+/** Rows are kept this much longer than promised, in case a client's clock is ahead when it states `started_at`. */
+const MARGIN_MS = 3_600_000;
+/** The delay of the first sweep after the start, and of the next one after a failure. */
+const SOON_MS = 600_000;
+/** A sweep reads the whole table. That is cheaper than an index on the age, which every commit would write. */
+const SWEEP_MS = 6 * 3_600_000;
+const BATCH_ROWS = 1000;
+const TXN_BYTES = 1 << 22;
+/** The cluster's clock may run this much faster than the monotonic clock. */
+const RATE_MAX = 1.1;
+
+export interface SweeperEnv {
+  readonly clock: { monotonicMs(): number };
+  readonly scheduler: {
+    after(delayMs: number, fn: () => void): { cancel(): void };
+    defer(fn: () => void): void;
+  };
+}
+
+interface Batch {
+  readonly keptCount: number;
+  /** The start of the next batch, or undefined at the end of the table. */
+  readonly next: Key | undefined;
+}
+
+export class OutcomeSweeper {
+  readonly #database: CoordDatabase;
+  readonly #env: SweeperEnv;
+  readonly #abort = new AbortController();
+  readonly #start: { readonly ts: Timestamp; readonly monotonicMs: number };
+  #timer: { cancel(): void } | undefined;
+
+  constructor(database: CoordDatabase, env: SweeperEnv) {
+    this.#database = database;
+    this.#env = env;
+    this.#start = { ts: database.kv.now(), monotonicMs: env.clock.monotonicMs() };
+    this.#schedule(SOON_MS);
+  }
+
+  /** Called when this node is about to commit an outcome. */
+  noteWrite(): void {
+    this.#schedule(SWEEP_MS);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#abort.abort();
+  }
+
+  #schedule(delayMs: number): void {
+    if (this.#timer !== undefined || this.#abort.signal.aborted) return;
+    this.#timer = this.#env.scheduler.after(delayMs, () => {
+      this.#timer = undefined;
+      void this.#sweep();
+    });
+  }
+
+  async #sweep(): Promise<void> {
+    const { kv, catalogCache } = this.#database;
+    const options = {
+      txnMaxBytes: TXN_BYTES,
+      signal: this.#abort.signal,
+      retry: 'ambiguous',
+    } as const;
+    try {
+      let from: Key | undefined;
+      do {
+        const batch = await runTransaction(kv, options, (txn) =>
+          this.#sweepBatch(txn, from).catch((error: unknown) => {
+            if (error instanceof SchemaMismatch) catalogCache.forget(error.tableId);
+            throw error;
+          }),
+        );
+        if (batch.keptCount > 0) this.#schedule(SWEEP_MS);
+        from = batch.next;
+        await new Promise<void>((resolve) => this.#env.scheduler.defer(resolve));
+      } while (from !== undefined && !options.signal.aborted);
+    } catch (error) {
+      // An SQL error means that the extension is gone, and the sweeper is about to be stopped.
+      if (!(error instanceof KvError || error instanceof SqlError)) throw error;
+      this.#schedule(SOON_MS);
+    }
+  }
+
+  async #sweepBatch(txn: SessionTxn, from: Key | undefined): Promise<Batch> {
+    const { span, fence } = await run(
+      newestCoordTable(this.#database, 'outcomes', this.#abort.signal),
+    );
+    // The table is another one if the extension has been dropped and created again.
+    const start = from !== undefined && from > span.start && from < span.end ? from : span.start;
+    const keys: Key[] = [];
+    const cursor = txn.scan({ start, end: span.end }, fence, { limit: BATCH_ROWS });
+    try {
+      for (let rows = await cursor.next(); rows; rows = await cursor.next()) {
+        keys.push(...rows.map(({ key }) => key));
+        if (keys.length >= BATCH_ROWS) break;
+      }
+    } finally {
+      cursor.close();
+    }
+    const versions = await txn.getVersions(keys, fence);
+    const cutoff = addMs(this.#trusted(must(txn.snapshotTs)), -RETENTION_MS - MARGIN_MS);
+    const expired = keys.filter((_, i) => must(versions[i]?.ts) < cutoff);
+    // Only the deleted rows are validated, so that new outcomes between them cause no conflict.
+    txn.forgetReads({ readCount: 0 });
+    await txn.getVersions(expired, fence);
+    for (const key of expired) await txn.delete(key, fence);
+    const next = keys.length < BATCH_ROWS ? undefined : keyAfter(must(keys.at(-1)));
+    return { keptCount: keys.length - expired.length, next };
+  }
+
+  #trusted(now: Timestamp): Timestamp {
+    const elapsedMs = this.#env.clock.monotonicMs() - this.#start.monotonicMs;
+    return minTimestamp(now, addMs(this.#start.ts, Math.floor(elapsedMs * RATE_MAX)));
+  }
+}
