@@ -6,7 +6,14 @@
 export const COORD = 'coord';
 
 export type CoordTableName =
-  'counters' | 'outcomes' | 'locks' | 'lock_queue' | 'leases' | 'kv_state' | 'kv';
+  | 'counters'
+  | 'outcomes'
+  | 'locks'
+  | 'lock_queue'
+  | 'leases'
+  | 'lease_renewals'
+  | 'kv_state'
+  | 'kv';
 
 const COUNTER_TABLES = `
   CREATE TABLE coord.counters (name text PRIMARY KEY, value bigint NOT NULL);
@@ -31,9 +38,13 @@ const LEASE_TABLES = `
     id bigint PRIMARY KEY,
     ttl interval NOT NULL,
     owner oid NOT NULL,
-    renewals bigint NOT NULL,
-    ended boolean NOT NULL
+    ended boolean NOT NULL,
+    table_id bigint NOT NULL
   );
+  GRANT SELECT, REFERENCES ON coord.leases TO PUBLIC;
+  ALTER TABLE coord.leases ENABLE ROW LEVEL SECURITY;
+  CREATE POLICY own_leases ON coord.leases FOR SELECT USING (pg_has_role(owner, 'USAGE'));
+  CREATE TABLE coord.lease_renewals (lease bigint PRIMARY KEY, renewed_at timestamptz NOT NULL);
 `;
 
 const LOCK_TABLES = `
@@ -42,17 +53,19 @@ const LOCK_TABLES = `
     token bigint,
     lease bigint NOT NULL REFERENCES coord.leases ON DELETE CASCADE,
     value text,
+    call_id bigint,
     PRIMARY KEY (name, token)
   );
-  CREATE INDEX locks_lease_idx ON coord.locks (lease);
+  CREATE UNIQUE INDEX locks_lease_idx ON coord.locks (lease, name);
   CREATE TABLE coord.lock_queue (
     name text,
     ticket bigint,
     lease bigint NOT NULL REFERENCES coord.leases ON DELETE CASCADE,
     value text,
+    call_id bigint,
     PRIMARY KEY (name, ticket, lease)
   );
-  CREATE INDEX lock_queue_lease_idx ON coord.lock_queue (lease);
+  CREATE UNIQUE INDEX lock_queue_lease_idx ON coord.lock_queue (lease, name);
   GRANT SELECT ON coord.locks, coord.lock_queue TO PUBLIC;
 `;
 

@@ -162,6 +162,8 @@ export const SQLSTATE = {
   LOCK_NOT_AVAILABLE: '55P03',
   /** Quorate's own code: a fencing token is missing, or its lock has been released. */
   STALE_FENCING_TOKEN: '55Q01',
+  /** Quorate's own code: a lease has expired, has been revoked, or never existed. */
+  LEASE_ENDED: '55Q02',
 
   QUERY_CANCELED: '57014',
   ADMIN_SHUTDOWN: '57P01',

@@ -217,6 +217,8 @@ export interface Session {
 
   /** Cancels the running statement with 57014. Does nothing if the session is idle, and is safe to call at any time. */
   cancel(): void;
+  /** Reports that the client has closed its side of the connection, which ends a wait in `coord.lock`. */
+  onInputEnd?(): void;
   /** Rolls back and releases everything after the connection has closed. Idempotent. */
   close(): void;
 }

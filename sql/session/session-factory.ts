@@ -10,6 +10,7 @@ import type { Backups } from '../../src/base/kv/backups.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from './activity/backend-signals.ts';
+import { CoordService } from './coord/coord-service.ts';
 import { FirstRuns } from './conflicts/first-runs.ts';
 import { LearnedReads } from './conflicts/learned-reads.ts';
 import { LearnedReadsStore } from './conflicts/learned-reads-store.ts';
@@ -86,6 +87,8 @@ export interface SessionFactoryOptions {
 }
 
 export class SqlSessionFactory implements SessionFactory {
+  /** The service that expires leases. The host must start it, and `stop` stops it. */
+  readonly coord: CoordService;
   readonly #databases: NodeDatabases;
   /** The state of the first database. */
   readonly #shared: SharedState;
@@ -96,7 +99,9 @@ export class SqlSessionFactory implements SessionFactory {
     const reserves = new SequenceReserves(kv, env);
     const memory = options.memory ?? new NodeMemory();
     const cacheMemory = new CacheMemory(memory);
+    this.coord = new CoordService({ kv, env, stateOf: (oid) => this.#databases.stateOf(oid) });
     const ofNode = {
+      coord: this.coord,
       kv,
       env,
       changes: new ChangeCounts(),
@@ -140,6 +145,7 @@ export class SqlSessionFactory implements SessionFactory {
       ...ofNode,
     }));
     this.#shared = this.#databases.first;
+    this.#databases.onNewRoles = (roles) => this.coord.onRoles(roles);
     const invalidations = new CatalogInvalidator(kv, () => this.#databases.caches());
     kv.onSchemaChange((table) => invalidations.invalidate(table));
     answerPeers(this.#shared);
@@ -166,6 +172,7 @@ export class SqlSessionFactory implements SessionFactory {
   }
 
   stop(): Promise<void> {
+    this.coord.stop();
     return this.#shared.reserves.stop();
   }
 

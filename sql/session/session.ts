@@ -284,6 +284,10 @@ export class QuorateSession implements Session {
     if (this.#isRunning) this.#ctx.abort(queryCanceled());
   }
 
+  onInputEnd(): void {
+    this.#ctx.inputEnd.cancel();
+  }
+
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

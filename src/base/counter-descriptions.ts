@@ -80,6 +80,14 @@ export const COUNTER_DESCRIPTIONS = {
     reservationCycles: 'Reservations that were dropped because they could have caused a deadlock.',
     lockWaitersNow: 'Requests that are waiting for a row lock, in ranges that this node leads.',
   },
+  'Leases and locks of the coord extension': {
+    leasesNow: 'Leases in all databases. Every node counts all of them.',
+    leaseRenewals: 'Lease renewals that this node has committed.',
+    leasesExpired: 'Leases that this node has ended because they were not renewed.',
+    leaseCascadeFailures:
+      'Attempts to delete the ephemeral rows of leases that failed or took too long. They are repeated.',
+    coordLockWaits: 'Calls of coord.lock that had to wait.',
+  },
   'Ranges and replicas': {
     rangeSplits: 'Automatic splits of ranges that this node led.',
     rangeMerges: 'Range merges that this node directed as the leader of range 1.',

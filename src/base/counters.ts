@@ -2,8 +2,9 @@
  * A node's metrics since its process started. Each node has one instance in `Env`, and the field names appear in `GET
  * /status`. They are plain numbers, so counting costs one addition. No behavior depends on them.
  *
- * A field whose name ends in `Max` is the highest value seen. All others only increase, so the difference of two
- * readings covers the time between them. `counter-descriptions.ts` describes each counter.
+ * A field whose name ends in `Max` is the highest value seen, and one that ends in `Now` is a current value. All others
+ * only increase, so the difference of two readings covers the time between them. `counter-descriptions.ts` describes
+ * each counter.
  */
 import type { AllDescribed } from './counter-descriptions.ts';
 
@@ -82,6 +83,12 @@ export class Counters implements AllDescribed<Counters> {
   sqlBytesSent = 0;
   catalogDescriptorsRead = 0;
   catalogPartsChecked = 0;
+
+  leasesNow = 0;
+  leaseRenewals = 0;
+  leasesExpired = 0;
+  leaseCascadeFailures = 0;
+  coordLockWaits = 0;
 
   logLinesDropped = 0;
 }

@@ -173,6 +173,7 @@ export class NodeRun {
     new GarbageSweeper(node.kv, env).start();
     this.#sessions?.autoAnalyze({ isAnalyzing: true, onError: () => undefined }).start();
     this.#sessions?.learnedReadsStore(() => undefined).start();
+    this.#sessions?.coord.start({ warn: () => undefined });
   }
 
   #config(): NodeConfig {

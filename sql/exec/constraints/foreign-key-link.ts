@@ -10,6 +10,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { isPlainIndex, referencedIndex } from '../../catalog/descriptors.ts';
+import { ENDED_ORDINAL, isLeaseTable } from '../../catalog/tables/lease-table.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -114,6 +115,17 @@ export class ForeignKeyLink {
       for (const [i, key] of own.entries()) if (found[i] === true) there.add(key);
     }
     return keys.map((key) => there.has(key));
+  }
+
+  /** Like `haveRows`, for new references. A lease that is marked as ended counts as absent. */
+  *mayReference(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
+    if (!isLeaseTable(this.to)) return yield* this.haveRows(txn, keys);
+    const codec = codecOf(this.to);
+    const values = yield* wait(txn.getMany(keys, codec.fence));
+    return keys.map((key, i) => {
+      const value = values[i];
+      return value !== undefined && codec.readRow({ key, value })[ENDED_ORDINAL] === false;
+    });
   }
 
   /** Returns the unique index key of a row of the referenced table, or undefined if no row can reference it. */

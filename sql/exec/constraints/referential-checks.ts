@@ -167,7 +167,7 @@ export class ReferenceCheck implements EventHandler {
     const reference = link.referenceOf(row, ports.ctx);
     const now = keyIn(reference);
     if (reference === 'nothing' || (link === this.#link && now !== referenced)) return;
-    const [exists] = now === null ? [false] : yield* link.haveRows(ports.txn, [now]);
+    const [exists] = now === null ? [false] : yield* link.mayReference(ports.txn, [now]);
     if (exists === true || (yield* this.#isSuperseded(event as CheckEvent))) return;
     throw link.notPresent(row, ports.ctx);
   }
@@ -206,7 +206,7 @@ export class ReferenceCheck implements EventHandler {
       unknown.push(key);
     }
     if (unknown.length === 0) return;
-    const found = yield* this.#link.haveRows(txn, unknown);
+    const found = yield* this.#link.mayReference(txn, unknown);
     for (const [i, key] of unknown.entries()) this.#exists.set(key, found[i] === true);
   }
 

@@ -108,7 +108,11 @@ export class AfterRowTrigger implements EventHandler {
     cause: RowEvent,
   ) {
     const { constraint } = trigger;
-    this.deferral = constraint && { kind: 'trigger', constraint, table: table.id, cause };
+    const isImmediate =
+      context.ports.tables.triggers.firesAsOwner && table.extensionOid === undefined;
+    this.deferral = isImmediate
+      ? undefined
+      : constraint && { kind: 'trigger', constraint, table: table.id, cause };
     this.selectsAtOnce = trigger.when !== undefined;
     this.#context = context;
     this.#table = table;

@@ -36,6 +36,8 @@ export interface Firing {
 export interface TriggerHost {
   /** Whether `session_replication_role` is `replica`. */
   readonly isReplica: boolean;
+  /** Whether the running statement fires each trigger as the owner of its table. It then defers none of a user's. */
+  readonly firesAsOwner: boolean;
   /** The nesting depth of triggers. A referential action counts as one level. */
   depth: number;
   /**

@@ -11,6 +11,7 @@ import type { InsertChange } from '../../algebra/change.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { mayWait, someScalar, waitsItself } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isLeaseTable } from '../../catalog/tables/lease-table.ts';
 import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
@@ -53,7 +54,8 @@ export function planRowInsert(
     tag: commandTagOf('insert'),
     *prepare(execution): Steps<NewRow | undefined> {
       const links = cachedLinksFrom(table, execution.related);
-      if (links === undefined) return undefined;
+      // The existence of a lease's row does not prove that the lease is live.
+      if (links === undefined || links.some(({ to }) => isLeaseTable(to))) return undefined;
       const frame = pointFrame(execution);
       const given = yield* evaluating(() => items.map((item) => item(NO_ROW, frame)), 1);
       const made = yield* evaluating(() => valuesOf(work.values, given, frame), 1);

@@ -11,6 +11,7 @@ import type {
   ReservationAdvice,
 } from '../../../src/base/kv/read-advisor.ts';
 import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+import { isScriptMember } from '../../ddl/extension-members.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
@@ -29,7 +30,7 @@ const HEAD_LENGTH = 32;
 
 interface AdvisedSession extends RunningSession {
   readonly shared: ConflictRecords &
-    Pick<SharedState, 'learnedReads' | 'firstRuns' | 'fingerprints'>;
+    Pick<SharedState, 'catalogCache' | 'learnedReads' | 'firstRuns' | 'fingerprints'>;
   readonly settings: Settings;
   readonly block:
     | {
@@ -122,6 +123,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     if (this.#isExempt) return undefined;
     const { shared, settings, block } = this.#ctx;
     if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
+    // A reservation of a paused client would delay the renewal or the expiry of a lease.
+    if (isScriptMember(shared.catalogCache.byId(tableId))) return undefined;
     const { isLocking } = this.#ownFingerprint();
     const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId, isLocking);
     if (mode === undefined) return undefined;

@@ -4,11 +4,15 @@ import { COORD, COORD_TABLES } from '../../coord/coord-schema.ts';
 import type { CoordFunction } from './coord-function.ts';
 import { NEXT_FUNCTION } from './counters.ts';
 import { FENCE_FUNCTION } from './fence.ts';
+import { LEASE_FUNCTIONS } from './lease-functions.ts';
+import { LOCK_FUNCTIONS } from './lock-functions.ts';
 import { REVISION_FUNCTION } from './revision.ts';
 import { NAME_TRANSACTION_FUNCTION, TRANSACTION_OUTCOME_FUNCTION } from './transaction-outcomes.ts';
 
 const FUNCTIONS: readonly CoordFunction[] = [
   FENCE_FUNCTION,
+  ...LEASE_FUNCTIONS,
+  ...LOCK_FUNCTIONS,
   NEXT_FUNCTION,
   NAME_TRANSACTION_FUNCTION,
   TRANSACTION_OUTCOME_FUNCTION,

@@ -8,6 +8,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
+import { isLive, readLease } from '../../coord/leases/lease-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -80,9 +81,9 @@ function* checkGrant(
   const leaseKey = leases.primaryKey([lease]);
   const stored = yield* readUnvalidated(block, leaseKey, leases.fence);
   if (stored === undefined) throw staleToken(asked);
-  const [, , owner, , ended] = leases.readRow({ key: leaseKey, value: stored });
-  if (ended === true) throw staleToken(asked);
-  return { ...asked, owner: Number(owner) };
+  const found = readLease(leases, { key: leaseKey, value: stored });
+  if (!isLive(leases, found)) throw staleToken(asked);
+  return { ...asked, owner: found.owner };
 }
 
 /** Reads a row so that a later write, such as a renewal, neither conflicts with the transaction nor waits for it. */

@@ -2,8 +2,8 @@
  * The per-database state of a node. Each database has its own `SharedState`, with its catalog cache and everything
  * derived from it. The other parts of that state belong to the node and are shared.
  *
- * A state is created on first use. It is discarded when its database is dropped, or when it has no sessions and too
- * many other states are idle. Sessions of a dropped database are terminated.
+ * A state is created on first use. It is discarded when its database is dropped, or when it has neither sessions nor
+ * the coord extension and too many other states are idle. Sessions of a dropped database are terminated.
  */
 import { run } from '../../../src/base/steps.ts';
 import { CatalogCache } from '../../catalog/store/catalog-cache.ts';
@@ -21,6 +21,8 @@ const IDLE_MAX = 32;
 
 export class NodeDatabases implements KnownDatabases {
   readonly first: SharedState;
+  /** Called with each newer version of the roles. */
+  onNewRoles: (roles: RolesDescriptor) => void = () => undefined;
   readonly #make: (cache: CatalogCache, databases: KnownDatabases) => SharedState;
   /** States by database OID, oldest first. */
   readonly #states = new Map<number, SharedState>();
@@ -90,6 +92,7 @@ export class NodeDatabases implements KnownDatabases {
 
   #evictIdle(): void {
     const inUse = new Set(Array.from(this.first.sessions.values(), ({ database }) => database));
+    for (const { oid, hasCoord } of databasesOf(this.#roles)) if (hasCoord === true) inUse.add(oid);
     const idle = [...this.#states.keys()].filter((id) => id !== FIRST_DATABASE && !inUse.has(id));
     for (const oid of idle.slice(0, -IDLE_MAX)) this.#states.delete(oid);
   }
@@ -104,6 +107,7 @@ export class NodeDatabases implements KnownDatabases {
         databasesOf(roles).some((each) => each.countsStatements === true),
       );
       for (const cache of this.caches()) cache.put(roles);
+      this.onNewRoles(roles);
     }
     for (const session of this.first.sessions.values()) {
       if (session.database === database) session.renewUser();

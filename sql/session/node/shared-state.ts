@@ -3,6 +3,7 @@ import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Backups } from '../../../src/base/kv/backups.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
+import type { CoordServices } from '../../coord/coord-services.ts';
 import type { ObjectIds } from '../../ddl/object-ids.ts';
 import type { LeaderRunBackoff } from '../run/row-program.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
@@ -62,6 +63,7 @@ export interface SharedState {
   readonly reserves: SequenceReserves;
   readonly objectIds: ObjectIds;
   readonly notifications: NotificationQueue;
+  readonly coord: CoordServices;
   readonly planner: StatementPlanner;
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;

@@ -106,6 +106,10 @@ export class RoutineRunner implements SessionRoutines {
     return this.#running.length > 0;
   }
 
+  get depth(): number {
+    return this.#running.length;
+  }
+
   isChanging(tableId: number): boolean {
     return this.#changing.some((tables) => tables.some(({ id }) => id === tableId));
   }

@@ -15,6 +15,8 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 export interface SessionRoutines extends RoutineHost {
   readonly inserts: BufferedInserts;
   readonly isRunning: boolean;
+  /** The number of routines on the call stack. */
+  readonly depth: number;
   /** Whether an active statement is modifying the table while it calls routines. */
   isChanging(tableId: number): boolean;
   /**
@@ -50,4 +52,9 @@ export interface SessionTriggers extends TriggerHost {
   noteWritten(tableId: number): void;
   /** Records that a statement in a routine may have changed the schema. */
   noteSchemaChange(): void;
+  /**
+   * Runs a statement on behalf of no user. Each of its triggers and referential actions is a security-restricted
+   * operation of its table's owner. Statements within those triggers behave as usual.
+   */
+  asTableOwners<T>(statement: Steps<T>): Steps<T>;
 }

@@ -8,6 +8,7 @@ import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import {
@@ -19,6 +20,7 @@ import {
 import type { SessionTriggers } from './session-routines.ts';
 
 const CONDITIONS = new TriggerConditions();
+const OWNER_SETTINGS = new WeakMap<TableDescriptor, readonly (readonly [string, string])[]>();
 
 export class TriggerRunner implements SessionTriggers {
   depth = 0;
@@ -28,6 +30,8 @@ export class TriggerRunner implements SessionTriggers {
   readonly #ctx: SessionContext;
   /** For each transaction and table id, the value of `writeCount` when a routine last wrote to the table. */
   readonly #written = new WeakMap<object, Map<number, number>>();
+  /** The depth of routine calls at which `asTableOwners` is running a statement. */
+  #ownersDepth: number | undefined;
 
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
@@ -35,6 +39,20 @@ export class TriggerRunner implements SessionTriggers {
 
   get isReplica(): boolean {
     return this.#ctx.settings.config.isReplica;
+  }
+
+  get firesAsOwner(): boolean {
+    return this.#ownersDepth !== undefined && this.#ownersDepth === this.#ctx.routines.depth;
+  }
+
+  *asTableOwners<T>(statement: Steps<T>): Steps<T> {
+    const outer = this.#ownersDepth;
+    this.#ownersDepth = this.#ctx.routines.depth;
+    try {
+      return yield* statement;
+    } finally {
+      this.#ownersDepth = outer;
+    }
   }
 
   noteWritten(tableId: number): void {
@@ -54,7 +72,24 @@ export class TriggerRunner implements SessionTriggers {
   *asOwnerOf(table: TableDescriptor): Steps<() => void> {
     // Load the roles first, because the session may not have the owner cached yet.
     yield* must(this.#ctx.block).catalog.roles();
-    return this.#ctx.settings.enter(table, [], ownerOf(table));
+    const { settings } = this.#ctx;
+    if (!this.firesAsOwner) return settings.enter(table, [], ownerOf(table));
+    const path = `pg_catalog, ${quoteIdentifier(table.schema)}, pg_temp`;
+    const values = OWNER_SETTINGS.get(table) ?? [['search_path', path]];
+    OWNER_SETTINGS.set(table, values);
+    return settings.enterRestricted(values, ownerOf(table), values);
+  }
+
+  *#asOwner<T>(table: TableDescriptor, steps: Steps<T>): Steps<T> {
+    const leave = yield* this.asOwnerOf(table);
+    try {
+      const result = yield* steps;
+      // Writing a buffered row can call functions.
+      yield* this.settle();
+      return result;
+    } finally {
+      leave();
+    }
   }
 
   requireDeferralAllowed(): void {
@@ -65,12 +100,22 @@ export class TriggerRunner implements SessionTriggers {
     return this.#ctx.routines.inserts.write();
   }
 
-  *evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean> {
+  evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean> {
+    const steps = this.#evaluateWhen(trigger, firing);
+    return this.firesAsOwner ? this.#asOwner(firing.table, steps) : steps;
+  }
+
+  fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
+    const steps = this.#fire(trigger, firing, reads);
+    return this.firesAsOwner ? this.#asOwner(firing.table, steps) : steps;
+  }
+
+  *#evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean> {
     const condition = yield* CONDITIONS.bind(this.#ctx, firing.table, trigger);
     return yield* evaluateCondition(condition.value, firing, this.#ctx.routines.evalContext);
   }
 
-  *fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
+  *#fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
     const { routines } = this.#ctx;
     if (typeof trigger.routine === 'string') {
       const call = { ...firing, trigger };

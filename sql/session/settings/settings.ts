@@ -286,9 +286,13 @@ export class Settings {
    * Starts a security-restricted operation that runs functions as `owner`, and returns the function that ends it.
    * Changes to settings are undone afterward, so the owner's code cannot affect the session.
    */
-  enterRestricted(object: object, owner: number): () => void {
+  enterRestricted(
+    object: object,
+    owner: number,
+    values: readonly (readonly [name: string, value: string])[] = [],
+  ): () => void {
     const [mark, wasRestricted] = [this.mark(), this.#isRestricted];
-    const leave = this.enter(object, [], owner);
+    const leave = this.enter(object, values, owner);
     this.#isRestricted = true;
     return () => {
       this.#isRestricted = wasRestricted;

@@ -5,6 +5,7 @@
  * members that it uses, with `SessionWith`. The parts that the interface lists declare their own needs, and do not
  * import this file.
  */
+import type { Cancellation } from '../../../src/base/cancellation.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -117,6 +118,8 @@ export interface SessionContext {
   readonly pin: () => void;
   /** Aborted by a cancel request, by `statement_timeout` and by the end of the session. */
   readonly signal: AbortSignal;
+  /** Cancelled when the client has closed its side of the connection. It may still read the results. */
+  readonly inputEnd: Cancellation;
   /** Sends a notice, unless `client_min_messages` suppresses it. */
   notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void;
   /** Sends a warning to the client, for code that has no sink of its own, such as an expression. */

@@ -2,6 +2,7 @@
  * Builds the parts of a session, and implements `SessionContext` with them. Only the owner of a session has this class.
  * All other code has the interface, through which no field can be assigned.
  */
+import { Cancellation } from '../../../src/base/cancellation.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
 import { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -85,6 +86,7 @@ export class SessionState implements SessionContext {
   indexBuild: IndexProgress | undefined;
   readonly startedMs: number;
   random: SeededRandom | undefined;
+  readonly inputEnd = new Cancellation();
   readonly contention = new ContentionRecord();
   readonly openSystemRows = (): RowSource => openSystemRows(this);
   readonly related: RelatedTables;

@@ -177,6 +177,7 @@ export class Connection {
       this.#flushAndClose();
       return;
     }
+    this.#session?.onInputEnd?.();
     // The client may have only half-closed the socket and still be waiting for its response, or it may be gone.
     const checkMs = this.#session?.timeouts.checkMs ?? 0;
     if (checkMs === 0) return;

@@ -17,6 +17,7 @@ import { isPartitioned, readTree } from '../../../catalog/partitions/inheritance
 import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { persistenceOf } from '../../../catalog/tables/table-kinds.ts';
 import { isTemporary } from '../../../catalog/temporary/temporary-ids.ts';
+import { isLeaseTable } from '../../../catalog/tables/lease-table.ts';
 import { descriptorsReferring } from '../../../ddl/dependency-graph.ts';
 import { SqlError, undefinedTable } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
@@ -71,6 +72,7 @@ export function* addForeignKey(
   };
   checkTypes(builder.finish(), key, referenced);
   checkGeneratedForeignKey(builder, key);
+  checkLeaseReference(key, referenced);
   builder.foreignKeys = [...builder.foreignKeys, key];
   return key;
 }
@@ -86,6 +88,13 @@ function checkReferencedPersistence(from: TableDescriptor, to: TableDescriptor):
   const allowed = own === 'unlogged' ? 'permanent or unlogged' : own;
   const message = `constraints on ${own} tables may reference only ${allowed} tables`;
   throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+}
+
+function checkLeaseReference({ onDelete }: ForeignKeyDescriptor, to: TableDescriptor): void {
+  if (!isLeaseTable(to) || (onDelete !== 'restrict' && onDelete !== 'no action')) return;
+  throw invalidKey('a foreign key must not prevent the deletion of a lease').with({
+    hint: 'Add ON DELETE CASCADE or ON DELETE SET NULL.',
+  });
 }
 
 export function timingOf(constraint: {

@@ -165,6 +165,10 @@ export async function runNode(started: NodeProcess): Promise<number> {
     log.warn({ error: String(error) }, 'sql: could not load or store the learned reservations');
   });
   learnedReads.start();
+  sessions.coord.start({
+    warn: (message, error, database) =>
+      log.warn({ error: String(error), database }, `coord: ${message}`),
+  });
   log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
   process.on('SIGHUP', () => reloadRules(node, started, log));
   const why = await Promise.race([nextSignal(), waitForRequest(dir, 'drain'), known.struckOff]);

@@ -1,0 +1,225 @@
+/**
+ * Ends leases outside any client's transaction, for expiry and for etcd's revocation.
+ *
+ * One commit normally deletes a lease with its locks, keys and ephemeral rows. The ephemeral rows go by the cascades of
+ * their foreign keys, which users' triggers and row locks can fail or delay. The lease is then marked as ended, and
+ * loses only its locks and keys. No user's code or row lock can stop that. `cleanUp` deletes the rest later.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { cancellationOf, untilAborted } from '../../../src/base/cancellation.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
+import { wait, type Steps } from '../../../src/base/steps.ts';
+import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { queryCanceled } from '../../errors/sql-error.ts';
+import { KeyTables } from '../keys/key-tables.ts';
+import { deleteKeysOfLease } from '../keys/revision-row.ts';
+import { releaseLocksOf } from '../locks/lock-queue.ts';
+import { deleteRow, putRow } from '../native-rows.ts';
+import { leaseRow, readLease, type Lease } from './lease-rows.ts';
+import type { LeasePorts, LeaseTables } from './lease-tables.ts';
+import { commitOnce, inOwnTransaction, isRetryable, retrying } from './lease-tables.ts';
+
+/** The time in which the cascades must succeed, and the least time that one attempt gets. */
+const CASCADE_MS = 250;
+const ATTEMPT_MIN_MS = 100;
+/** A short wait for row locks leaves time to find the blocked lease in a batch. */
+const BATCH_LOCK_WAIT_MS = 25;
+const WARNING_INTERVAL_MS = 1000;
+
+export interface LeaseTarget {
+  readonly id: bigint;
+  /** Decides within the transaction. `writtenTs` is the commit timestamp of the lease's last write or renewal. */
+  shouldEnd(lease: Lease | undefined, writtenTs: Timestamp, tables: LeaseTables): boolean;
+}
+
+export interface CascadeOptions {
+  readonly signal: AbortSignal;
+  readonly lockTimeoutMs: number;
+}
+
+/** Runs one transaction that calls `prepare`, and then deletes the leases that it returns with all their cascades. */
+export type Cascade = (
+  options: CascadeOptions,
+  prepare: (txn: KvTxn) => Steps<readonly bigint[]>,
+) => Promise<void>;
+
+interface Limits {
+  readonly untilMs: number;
+  readonly signal: AbortSignal;
+}
+
+class CascadeFailure extends Error {
+  override readonly name = 'CascadeFailure';
+}
+
+export class LeaseEnder {
+  readonly #ports: LeasePorts;
+  readonly #cascade: Cascade;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(ports: LeasePorts, cascade: Cascade) {
+    this.#ports = ports;
+    this.#cascade = cascade;
+  }
+
+  /** Ends the leases in one commit, unless a cascade fails. Returns the number of live leases that it ended. */
+  end(targets: readonly LeaseTarget[], signal: AbortSignal): Promise<number> {
+    const untilMs = this.#ports.env.clock.monotonicMs() + CASCADE_MS;
+    return this.#end(targets, { untilMs, signal });
+  }
+
+  /** Tries to delete a lease that is marked as ended. */
+  async cleanUp(target: LeaseTarget, limitMs: number, signal: AbortSignal): Promise<void> {
+    const untilMs = this.#ports.env.clock.monotonicMs() + limitMs;
+    try {
+      await this.#delete([target], { untilMs, signal });
+    } catch (error) {
+      if (!(error instanceof CascadeFailure)) throw error;
+      this.#report([target], error);
+    }
+  }
+
+  async #end(targets: readonly LeaseTarget[], limits: Limits): Promise<number> {
+    const { database, env } = this.#ports;
+    try {
+      return await this.#delete(targets, limits);
+    } catch (error) {
+      if (!(error instanceof CascadeFailure)) throw error;
+      if (targets.length > 1 && env.clock.monotonicMs() < limits.untilMs) {
+        const middle = targets.length >> 1;
+        const halves = [targets.slice(0, middle), targets.slice(middle)];
+        const [first = 0, second = 0] = await Promise.all(halves.map((h) => this.#end(h, limits)));
+        return first + second;
+      }
+      this.#report(targets, error);
+      return inOwnTransaction(database, limits.signal, (txn, tables) =>
+        endNatively(txn, tables, targets, 'mark'),
+      );
+    }
+  }
+
+  #delete(targets: readonly LeaseTarget[], limits: Limits): Promise<number> {
+    const { database } = this.#ports;
+    const { signal } = limits;
+    return retrying(database, signal, (tables) =>
+      hasUserCascades(tables)
+        ? this.#deleteByCascade(tables, targets, limits)
+        : commitOnce(database, signal, (txn) => endNatively(txn, tables, targets, 'delete')),
+    );
+  }
+
+  /** The time limit applies only after the leases have been read. A slow cluster is no reason to mark a lease. */
+  async #deleteByCascade(
+    tables: LeaseTables,
+    targets: readonly LeaseTarget[],
+    { untilMs, signal }: Limits,
+  ): Promise<number> {
+    const { clock, scheduler } = this.#ports.env;
+    const attempt = new AbortController();
+    const cancel = (): void => attempt.abort(signal.reason);
+    const state: { timer?: Timer; count: number } = { count: 0 };
+    const prepare = (txn: KvTxn): Steps<readonly bigint[]> =>
+      prepareCascade(txn, tables, targets, (leases) => {
+        state.count = countUnmarked(leases);
+        const leftMs = Math.max(ATTEMPT_MIN_MS, untilMs - clock.monotonicMs());
+        state.timer = scheduler.after(leftMs, () => {
+          attempt.abort(queryCanceled('the deletion took too long, or waited for a row lock'));
+        });
+      });
+    signal.throwIfAborted();
+    cancellationOf(signal).onCancel(cancel);
+    try {
+      const lockTimeoutMs = targets.length > 1 ? BATCH_LOCK_WAIT_MS : 0;
+      const options = { signal: attempt.signal, lockTimeoutMs };
+      await untilAborted(this.#cascade(options, prepare), attempt.signal);
+      return state.count;
+    } catch (error) {
+      if (state.timer === undefined || signal.aborted) throw error;
+      if (isRetryable(error) && clock.monotonicMs() < untilMs) throw error;
+      throw new CascadeFailure('a cascade failed', { cause: error });
+    } finally {
+      state.timer?.cancel();
+      cancellationOf(signal).offCancel(cancel);
+    }
+  }
+
+  #report(targets: readonly LeaseTarget[], { cause }: CascadeFailure): void {
+    const { env, warn } = this.#ports;
+    env.counters.leaseCascadeFailures++;
+    const nowMs = env.clock.monotonicMs();
+    if (nowMs - this.#warnedMs < WARNING_INTERVAL_MS) return;
+    this.#warnedMs = nowMs;
+    const others = targets.length > 1 ? ` and ${targets.length - 1} others` : '';
+    const what = `lease ${must(targets[0]).id}${others}`;
+    warn(`could not delete the ephemeral rows of ${what}, and will try again`, cause);
+  }
+}
+
+/** Does the part of a lease's end that its foreign keys do not: hands over its locks, and deletes its renewal. */
+export function* detachLease(txn: KvTxn, tables: LeaseTables, id: bigint): Steps<void> {
+  yield* releaseLocksOf(txn, tables, [id]);
+  yield* deleteRow(txn, tables.renewals, [id, null]);
+}
+
+function hasUserCascades({ leases, locks, queue, keys }: LeaseTables): boolean {
+  const own = [locks, queue, keys].map(({ table }) => table.id);
+  const { referencedBy = [], triggers } = leases.table;
+  return triggers !== undefined || referencedBy.some(({ tableId }) => !own.includes(tableId));
+}
+
+function countUnmarked(leases: readonly Lease[]): number {
+  return leases.filter(({ isEnded }) => !isEnded).length;
+}
+
+/** Returns the leases that are to end, after handing over their locks and deleting their renewals. */
+function* selectAndDetach(
+  txn: KvTxn,
+  tables: LeaseTables,
+  targets: readonly LeaseTarget[],
+): Steps<Lease[]> {
+  const { leases, renewals } = tables;
+  const keys = targets.map(({ id }) => leases.primaryKey([id]));
+  const rows = yield* wait(txn.getVersions(keys, leases.fence));
+  const renewalKeys = targets.map(({ id }) => renewals.primaryKey([id]));
+  const renewed = yield* wait(txn.getVersions(renewalKeys, renewals.fence));
+  const selected: Lease[] = [];
+  for (const [i, target] of targets.entries()) {
+    const [row, renewal] = [rows[i], renewed[i]];
+    const lease = row && readLease(leases, { key: must(keys[i]), value: row.value });
+    const writtenTs = maxTimestamp(row?.ts ?? TS_ZERO, renewal?.ts ?? TS_ZERO);
+    if (!target.shouldEnd(lease, writtenTs, tables)) continue;
+    if (renewal !== undefined) yield* deleteRow(txn, renewals, [target.id, null]);
+    if (lease !== undefined) selected.push(lease);
+  }
+  const ids = selected.map(({ id }) => id);
+  yield* releaseLocksOf(txn, tables, ids);
+  return selected;
+}
+
+function* prepareCascade(
+  txn: KvTxn,
+  tables: LeaseTables,
+  targets: readonly LeaseTarget[],
+  onPrepared: (leases: readonly Lease[]) => void,
+): Steps<readonly bigint[]> {
+  const leases = yield* selectAndDetach(txn, tables, targets);
+  onPrepared(leases);
+  return leases.map(({ id }) => id);
+}
+
+function* endNatively(
+  txn: KvTxn,
+  tables: LeaseTables,
+  targets: readonly LeaseTarget[],
+  how: 'delete' | 'mark',
+): Steps<number> {
+  const leases = yield* selectAndDetach(txn, tables, targets);
+  const keyTables = new KeyTables(tables);
+  for (const lease of leases) {
+    yield* deleteKeysOfLease(txn, keyTables, lease.id);
+    const row = leaseRow({ ...lease, isEnded: true });
+    yield* (how === 'mark' ? putRow : deleteRow)(txn, tables.leases, row);
+  }
+  return countUnmarked(leases);
+}

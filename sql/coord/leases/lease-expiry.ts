@@ -1,0 +1,294 @@
+/**
+ * Expires the leases of one database. Every node follows the leases and their renewals by a feed, and counts on its own
+ * clock, so a new leader does not start again. The leader of the leases' range ends a lease when its time is up. The
+ * other nodes step in a little later. A node that acts wrongly is harmless, because the transaction checks COORD-1.
+ */
+import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
+import type { KvTxn, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
+import { LongWork } from '../../../src/base/long-work.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { Slots } from '../../../src/base/slots.ts';
+import { spanContains } from '../../../src/base/span.ts';
+import { run, wait, type Steps } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
+import { COORD } from '../coord-schema.ts';
+import { newestCoordTable } from '../coord-tables.ts';
+import { KeyTables, NO_BYTES } from '../keys/key-tables.ts';
+import { eachBatch, firstIn } from '../native-rows.ts';
+import { LeaseClock } from './lease-clock.ts';
+import { LeaseDeadlines, type TrackedLease } from './lease-deadlines.ts';
+import type { LeaseEnder, LeaseTarget } from './lease-ender.ts';
+import { isLive, readLease } from './lease-rows.ts';
+import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
+
+const TICK_MS = 50;
+/** Another node waits this long for the leader. It waits longer while leases keep ending, up to the maximum. */
+const STEP_IN_MS = 300;
+const STEP_IN_MAX_MS = 2000;
+const EXPIRY_BATCH_MAX = 250;
+const BATCHES_AT_ONCE = 16;
+/** Leases with etcd keys end one by one, so that each gets its own revision. After this time the rest share one. */
+const OWN_REVISION_MS = 150;
+const CLEANUPS_AT_ONCE = 4;
+/** The pause after a failed attempt, which is also the time limit of a cleanup. It doubles up to the maximum. */
+const RETRY_MS = 500;
+const RETRY_MAX_MS = 60_000;
+
+/** Follows one pair of tables, until the feed fails or the extension is created again. */
+export class LeaseExpiry {
+  readonly #ports: LeasePorts;
+  readonly #ender: LeaseEnder;
+  readonly #clock: LeaseClock;
+  readonly #deadlines: LeaseDeadlines;
+  readonly #work: LongWork;
+  readonly #batches = new Slots(BATCHES_AT_ONCE);
+  readonly #cleanups = new Slots(CLEANUPS_AT_ONCE);
+  /** The leases that have a row in `coord.lease_renewals`. A direct DELETE of a lease leaves that row behind. */
+  readonly #renewed = new Set<bigint>();
+  #timer: Timer | undefined;
+  #lastEndingMs = 0;
+  #isLookingUp = false;
+
+  /** `ports.signal` stops the work. */
+  constructor(ports: LeasePorts, ender: LeaseEnder) {
+    this.#ports = ports;
+    this.#ender = ender;
+    this.#clock = new LeaseClock(ports.env.clock);
+    this.#deadlines = new LeaseDeadlines(ports.env.counters);
+    this.#work = new LongWork(ports.env);
+  }
+
+  get leaseCount(): number {
+    return this.#deadlines.size;
+  }
+
+  /** Returns the counted time since the lease's last renewal. */
+  ageMs(id: bigint): number {
+    const lease = this.#deadlines.get(id);
+    return lease === undefined ? 0 : Math.max(0, this.#clock.nowMs() - lease.seenMs);
+  }
+
+  /** Returns when the tables have been replaced. It can be called once. */
+  async follow(): Promise<void> {
+    const { database, signal } = this.#ports;
+    try {
+      const { tables, after } = await inOwnTransaction(database, signal, (txn, found) =>
+        this.#load(txn, found),
+      );
+      await this.#followFeed(tables, after);
+    } finally {
+      this.#timer?.cancel();
+      this.#deadlines.clear();
+    }
+  }
+
+  // -- following ----------------------------------------------------------------------------------------------
+
+  *#load(txn: SessionTxn, tables: LeaseTables): Steps<{ tables: LeaseTables; after: Timestamp }> {
+    this.#deadlines.clear();
+    this.#renewed.clear();
+    const ts = yield* wait(txn.pinSnapshot());
+    for (const table of [tables.leases, tables.renewals]) {
+      yield* eachBatch(txn, table, table.span, (rows) =>
+        this.#apply(
+          tables,
+          rows.map(({ key, value }) => ({ key, value, ts })),
+        ),
+      );
+    }
+    return { tables, after: ts };
+  }
+
+  async #followFeed(tables: LeaseTables, after: Timestamp): Promise<void> {
+    const { database, signal } = this.#ports;
+    const spans = [tables.leases.span, tables.renewals.span];
+    spans.sort((a, b) => (a.start < b.start ? -1 : 1));
+    const feed = database.kv.feed({ spans, after, isPrompt: true, signal });
+    try {
+      while (!this.#areReplaced(tables)) {
+        this.#armTimer(tables);
+        await run(this.#apply(tables, (await feed.next()).changes));
+      }
+    } finally {
+      feed.close();
+    }
+  }
+
+  /** Does not wait for the catalog, whose range may be unavailable while that of the leases is not. */
+  #areReplaced({ leases }: LeaseTables): boolean {
+    const { database, signal } = this.#ports;
+    const cached = database.catalogCache.byName(COORD, 'leases');
+    if (cached !== undefined)
+      return cached.kind !== 'table' || codecOf(cached).prefix !== leases.prefix;
+    if (this.#isLookingUp) return false;
+    this.#isLookingUp = true;
+    void (async () => run(newestCoordTable(database, 'leases', signal)))()
+      .catch((error: unknown) => this.#onError(error))
+      .finally(() => (this.#isLookingUp = false));
+    return false;
+  }
+
+  *#apply(tables: LeaseTables, changes: readonly Omit<FeedChange, 'old'>[]): Steps<void> {
+    yield* this.#work.yieldNow();
+    this.#clock.noteProgress();
+    const nowMs = this.#clock.nowMs();
+    const { leases, renewals } = tables;
+    for (const { key, value, ts } of changes) {
+      const table = spanContains(leases.span, key) ? leases : renewals;
+      const id = table.readerOf([0])({ key, value: NO_BYTES })[0] as bigint;
+      const known = this.#deadlines.get(id);
+      const gone = { id, ttlMs: undefined, isEnded: false };
+      if (table === renewals && value !== undefined) {
+        this.#renewed.add(id);
+        this.#deadlines.track(known ?? gone, ts, nowMs);
+      } else if (table === renewals) {
+        this.#renewed.delete(id);
+        if (known?.ttlMs === undefined && known?.isEnded !== true) this.#deadlines.forget(id);
+      } else if (value !== undefined) {
+        const lease = readLease(leases, { key, value });
+        const ttlMs = isLive(leases, lease) ? lease.ttlMs : undefined;
+        this.#deadlines.track({ id, ttlMs, isEnded: lease.isEnded }, ts, nowMs);
+      } else {
+        this.#lastEndingMs = nowMs;
+        if (this.#renewed.has(id)) this.#deadlines.track(gone, ts, nowMs);
+        else this.#deadlines.forget(id);
+      }
+    }
+  }
+
+  // -- expiring -----------------------------------------------------------------------------------------------
+
+  #armTimer(tables: LeaseTables): void {
+    if (this.#timer !== undefined || this.#deadlines.size === 0) return;
+    this.#timer = this.#ports.env.scheduler.after(TICK_MS, () => {
+      this.#timer = undefined;
+      if (this.#clock.isStalled) return;
+      this.#tick(tables);
+      this.#armTimer(tables);
+    });
+  }
+
+  #tick({ leases }: LeaseTables): void {
+    const { kv } = this.#ports.database;
+    const nowMs = this.#clock.nowMs();
+    const due: TrackedLease[] = [];
+    for (const lease of this.#deadlines.takeDue(nowMs)) {
+      const isLeader = kv.leaderOf(leases.primaryKey([lease.id])) === kv.nodeId;
+      if (nowMs < (isLeader ? lease.deadlineMs : this.#stepInMs(lease))) {
+        this.#deadlines.schedule(lease, nowMs + (lease.isEnded ? RETRY_MS : 0));
+      } else if (lease.isEnded)
+        void this.#attempt([lease], this.#cleanups, () => this.#cleanUp(lease));
+      else due.push(lease);
+    }
+    for (let at = 0; at < due.length; at += EXPIRY_BATCH_MAX) {
+      const batch = due.slice(at, at + EXPIRY_BATCH_MAX);
+      void this.#attempt(batch, this.#batches, () => this.#expire(batch));
+    }
+  }
+
+  #stepInMs({ deadlineMs, isEnded }: TrackedLease): number {
+    if (isEnded) return deadlineMs + RETRY_MAX_MS;
+    const quietMs = Math.max(deadlineMs, this.#lastEndingMs) + STEP_IN_MS;
+    return Math.min(quietMs, deadlineMs + STEP_IN_MAX_MS);
+  }
+
+  /** After a successful attempt, the feed removes the leases before their retry is due. */
+  async #attempt(
+    leases: readonly TrackedLease[],
+    slots: Slots,
+    work: () => Promise<void>,
+  ): Promise<void> {
+    await slots.run(work).catch((error: unknown) => this.#onError(error));
+    const nowMs = this.#clock.nowMs();
+    for (const lease of leases) {
+      this.#deadlines.schedule(lease, nowMs + retryMs(lease));
+      if (lease.isEnded) lease.attempts++;
+    }
+  }
+
+  async #cleanUp(lease: TrackedLease): Promise<void> {
+    if (!this.#isDue(lease)) return;
+    await this.#ender.cleanUp(this.#targetOf(lease), retryMs(lease), this.#ports.signal);
+  }
+
+  async #expire(batch: readonly TrackedLease[]): Promise<void> {
+    const { database, signal, env } = this.#ports;
+    const due = batch.filter((lease) => this.#isDue(lease));
+    if (due.length <= 1) return this.#end(due);
+    const keyed = await inOwnTransaction(database, signal, (txn, tables) =>
+      withKeys(txn, tables, due),
+    );
+    const commits = [this.#end(due.filter((lease) => !keyed.has(lease)))];
+    const waiting = [...keyed];
+    const timer = env.scheduler.after(OWN_REVISION_MS, () => {
+      commits.push(this.#end(waiting.splice(0)));
+    });
+    while (waiting.length > 0) await this.#end(waiting.splice(0, 1));
+    timer.cancel();
+    await Promise.all(commits);
+  }
+
+  /** Never rejects. */
+  async #end(leases: readonly TrackedLease[]): Promise<void> {
+    if (leases.length === 0) return;
+    const { env, signal } = this.#ports;
+    try {
+      const targets = leases.map((lease) => this.#targetOf(lease));
+      const count = await this.#ender.end(targets, signal);
+      env.counters.leasesExpired += count;
+    } catch (error) {
+      this.#onError(error);
+    }
+  }
+
+  #targetOf(lease: TrackedLease): LeaseTarget {
+    return {
+      id: lease.id,
+      shouldEnd: (_stored, writtenTs) => {
+        if (isBroken('COORD-1')) return true;
+        // COORD-1: a renewal or a new grant that this node has not counted from has a higher timestamp.
+        if (writtenTs <= lease.seenTs) return this.#isDue(lease);
+        return false;
+      },
+    };
+  }
+
+  /** A lease that was due is not any more if the feed has turned out to be stalled. */
+  #isDue(lease: TrackedLease): boolean {
+    return this.#deadlines.get(lease.id) === lease && this.#clock.nowMs() >= lease.deadlineMs;
+  }
+
+  #onError(error: unknown): void {
+    if (!isTransient(error) && !this.#ports.signal.aborted)
+      this.#ports.warn('could not expire leases', error);
+  }
+}
+
+/** Whether background work failed only because a range is unavailable, or the extension has just been dropped. */
+export function isTransient(error: unknown): boolean {
+  if (error instanceof SqlError) return error.sqlState === SQLSTATE.UNDEFINED_OBJECT;
+  return error instanceof KvError;
+}
+
+function retryMs({ attempts }: TrackedLease): number {
+  return Math.min(RETRY_MS * 2 ** attempts, RETRY_MAX_MS);
+}
+
+function* withKeys(
+  txn: KvTxn,
+  tables: LeaseTables,
+  leases: readonly TrackedLease[],
+): Steps<Set<TrackedLease>> {
+  const keyTables = new KeyTables(tables);
+  const found = new Set<TrackedLease>();
+  for (const lease of leases) {
+    if ((yield* firstIn(txn, tables.keys, keyTables.leaseSpan(lease.id))) !== undefined)
+      found.add(lease);
+  }
+  return found;
+}

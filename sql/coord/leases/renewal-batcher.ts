@@ -1,0 +1,100 @@
+/**
+ * Renews leases. The renewals that arrive at a node while one transaction is running share the next one.
+ *
+ * A renewal reads the lease and writes its row of `coord.lease_renewals` without a lock. It never writes
+ * `coord.leases`. So it does not conflict with readers of the lease, and does not wait for a transaction that adds a
+ * foreign key to that table.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { untilAborted } from '../../../src/base/cancellation.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { wait, type Steps } from '../../../src/base/steps.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { putRow } from '../native-rows.ts';
+import { isLive, leaseDenied, mayUse, readLease, type Lease } from './lease-rows.ts';
+import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
+
+const RENEWAL_BATCH_MAX = 1000;
+const UNIX_2000_MS = 946_684_800_000;
+
+interface Renewal {
+  readonly id: bigint;
+  readonly role: RolePrivileges;
+  readonly resolve: (ttlMs: number | undefined) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class RenewalBatcher {
+  readonly #ports: LeasePorts;
+  readonly #waiting = new Set<Renewal>();
+  #isRunning = false;
+
+  constructor(ports: LeasePorts) {
+    this.#ports = ports;
+  }
+
+  /** Returns the TTL, or undefined if the lease has ended. */
+  async renew(id: bigint, role: RolePrivileges, signal: AbortSignal): Promise<number | undefined> {
+    let renewal: Renewal | undefined;
+    const done = new Promise<number | undefined>((resolve, reject) => {
+      this.#waiting.add((renewal = { id, role, resolve, reject }));
+    });
+    if (!this.#isRunning) void this.#run();
+    try {
+      return await untilAborted(done, signal);
+    } finally {
+      this.#waiting.delete(must(renewal));
+    }
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    while (this.#waiting.size > 0) {
+      const batch: Renewal[] = [];
+      for (const renewal of this.#waiting) {
+        this.#waiting.delete(renewal);
+        if (batch.push(renewal) === RENEWAL_BATCH_MAX) break;
+      }
+      await this.#commit(batch).catch((error: unknown) => {
+        for (const { reject } of batch) reject(error);
+      });
+    }
+    this.#isRunning = false;
+  }
+
+  async #commit(batch: readonly Renewal[]): Promise<void> {
+    const { database, signal, env } = this.#ports;
+    const leases = await inOwnTransaction(database, signal, (txn, tables) =>
+      this.#write(txn, tables, batch),
+    );
+    for (const [i, { id, role, resolve, reject }] of batch.entries()) {
+      const lease = leases[i];
+      if (lease === undefined) resolve(undefined);
+      else if (!mayUse(role, lease)) reject(leaseDenied(id));
+      else {
+        env.counters.leaseRenewals++;
+        resolve(lease.ttlMs);
+      }
+    }
+  }
+
+  /** Returns the live lease of each renewal. */
+  *#write(
+    txn: KvTxn,
+    { leases, renewals }: LeaseTables,
+    batch: readonly Renewal[],
+  ): Steps<(Lease | undefined)[]> {
+    const keys = batch.map(({ id }) => leases.primaryKey([id]));
+    const values = yield* wait(txn.getMany(keys, leases.fence));
+    const now = BigInt(Math.floor((this.#ports.env.clock.wallMs() - UNIX_2000_MS) * 1000));
+    const found = values.map((value, i) => {
+      const lease = value && readLease(leases, { key: must(keys[i]), value });
+      return lease !== undefined && isLive(leases, lease) ? lease : undefined;
+    });
+    for (const [i, { id, role }] of batch.entries()) {
+      const lease = found[i];
+      if (lease !== undefined && mayUse(role, lease)) yield* putRow(txn, renewals, [id, now]);
+    }
+    return found;
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * Acquires the locks of one database, in transactions of their own. A waiter holds no transaction. It follows the feed
+ * from the snapshot at which it joined the queue, and gets its token from there without another request.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { untilAborted } from '../../../src/base/cancellation.ts';
+import type { KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
+import type { Subscription } from '../../../src/base/kv/shared-feed/subscription.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';
+import { commitOnce, inOwnTransaction, retrying } from '../leases/lease-tables.ts';
+import { lockFeed, vacancySpan, waiterSpan, type LockEvent } from './lock-feed.ts';
+import type { LockRequest, RequestMode, RequestOutcome } from './lock-queue.ts';
+import { grantIfFree, requestLock, withdrawRequest } from './lock-queue.ts';
+
+/** How long the error of a cancelled call waits for the call to be undone. That then goes on in the background. */
+const WITHDRAW_WAIT_MS = 1000;
+const WITHDRAW_RETRY_MS = 500;
+
+export interface LockCall extends Omit<LockRequest, 'callId'> {
+  /** The version of `coord.locks` whose policies the caller has checked. */
+  readonly checked: TableFence;
+  readonly signal: AbortSignal;
+  /** Called when the wait begins. The returned signal ends the wait. Without this function, the call does not wait. */
+  readonly beginWait?: (() => AbortSignal) | undefined;
+}
+
+interface Decision {
+  readonly outcome: RequestOutcome;
+  readonly tables: LeaseTables;
+  readonly snapshotTs: Timestamp;
+}
+
+export class DatabaseLocks {
+  readonly #ports: LeasePorts;
+  #feed: { readonly prefix: string; readonly shared: SharedFeed<LockEvent> } | undefined;
+  /** The running checks of free locks, by name. The waiters of a lock share one. */
+  readonly #checks = new Map<string, { readonly ts: Timestamp; readonly done: Promise<void> }>();
+
+  constructor(ports: LeasePorts) {
+    this.#ports = ports;
+  }
+
+  /** Returns the token, or undefined if the lock is taken and the call does not wait. A call that fails is undone. */
+  async acquire(call: LockCall): Promise<bigint | undefined> {
+    const { name, lease, value, role, checked, signal, beginWait } = call;
+    const request = { name, lease, value, role, callId: this.#ports.database.kv.uniqueInt() };
+    // The caller's signal does not cancel a transaction, so that the withdrawal cannot overtake its commit.
+    let deciding = this.#decide(request, beginWait === undefined ? 'try' : 'wait', checked);
+    try {
+      let decision = await untilAborted(deciding, signal);
+      if (typeof decision.outcome === 'bigint') return decision.outcome;
+      if (beginWait === undefined) return undefined;
+      this.#ports.env.counters.coordLockWaits++;
+      const waitSignal = beginWait();
+      while (decision.outcome === 'queued') {
+        const token = await this.#waitForChange(request, decision, waitSignal);
+        if (token !== undefined) return token;
+        decision = await untilAborted((deciding = this.#decide(request, 'resume')), waitSignal);
+      }
+      if (decision.outcome === 'not queued') throw removedFromQueue(request);
+      return decision.outcome;
+    } catch (error) {
+      await this.#withdraw(request, deciding);
+      throw error;
+    }
+  }
+
+  /** Makes the waiters check their requests again, after the tables have been dropped or replaced. */
+  closeFeed(): void {
+    this.#feed?.shared.close();
+    this.#feed = undefined;
+  }
+
+  async #decide(request: LockRequest, mode: RequestMode, checked?: TableFence): Promise<Decision> {
+    const { database, signal } = this.#ports;
+    const decision = await retrying(database, signal, async (tables) => {
+      const { tableId, version } = tables.locks.fence;
+      if (checked !== undefined && (checked.tableId !== tableId || checked.version !== version))
+        return new SchemaMismatch(checked.tableId, version);
+      return commitOnce(database, signal, (txn) => decide(txn, tables, request, mode));
+    });
+    // The caller's statement has to restart, so this error must not be retried above.
+    if (decision instanceof SchemaMismatch) throw decision;
+    return decision;
+  }
+
+  /** Returns the token, or undefined if a transaction has to find out what has happened. */
+  async #waitForChange(
+    { name, lease, callId }: LockRequest,
+    { tables, snapshotTs }: Decision,
+    signal: AbortSignal,
+  ): Promise<bigint | undefined> {
+    this.#ports.signal.throwIfAborted();
+    const feed = this.#feedOf(tables);
+    const own = feed.subscribe(waiterSpan(name, lease), snapshotTs);
+    const vacancies = feed.subscribe(vacancySpan(name), snapshotTs);
+    try {
+      const changed = Promise.race([own.next(), this.#fillVacancies(name, vacancies)]);
+      const { changes } = await untilAborted(changed, signal);
+      const grant = changes.find((change) => change.grant !== undefined)?.grant;
+      return grant?.callId === callId ? grant.token : undefined;
+    } catch (error) {
+      if (error instanceof KvError && !signal.aborted) return undefined;
+      throw error;
+    } finally {
+      own.close();
+      vacancies.close();
+    }
+  }
+
+  #feedOf(tables: LeaseTables): SharedFeed<LockEvent> {
+    const prefix = tables.locks.prefix + tables.queue.prefix;
+    if (this.#feed?.prefix !== prefix) this.closeFeed();
+    return (this.#feed ??= { prefix, shared: lockFeed(this.#ports, tables) }).shared;
+  }
+
+  async #fillVacancies(name: string, vacancies: Subscription<LockEvent>): Promise<never> {
+    for (;;) {
+      const { changes } = await vacancies.next();
+      await this.#grantIfFree(name, must(changes.at(-1)).ts);
+    }
+  }
+
+  #grantIfFree(name: string, freedTs: Timestamp): Promise<void> {
+    const running = this.#checks.get(name);
+    if (running !== undefined && running.ts >= freedTs) return running.done;
+    const { database, signal } = this.#ports;
+    const done = inOwnTransaction(database, signal, (txn, tables) =>
+      grantIfFree(txn, tables, name),
+    ).finally(() => {
+      if (this.#checks.get(name)?.done === done) this.#checks.delete(name);
+    });
+    this.#checks.set(name, { ts: freedTs, done });
+    return done;
+  }
+
+  async #withdraw(request: LockRequest, deciding: Promise<Decision>): Promise<void> {
+    const done = this.#keepWithdrawing(request, deciding);
+    await new Promise<void>((resolve) => {
+      const timer = this.#ports.env.scheduler.after(WITHDRAW_WAIT_MS, resolve);
+      void done.then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  /** Never rejects. */
+  async #keepWithdrawing(request: LockRequest, deciding: Promise<Decision>): Promise<void> {
+    const { database, signal, env } = this.#ports;
+    await deciding.catch(() => undefined);
+    while (!signal.aborted) {
+      try {
+        await inOwnTransaction(database, signal, (txn, tables) =>
+          withdrawRequest(txn, tables, request),
+        );
+        return;
+      } catch (error) {
+        if (!(error instanceof KvError)) return;
+        await new Promise<void>((resolve) => env.scheduler.after(WITHDRAW_RETRY_MS, resolve));
+      }
+    }
+  }
+}
+
+function* decide(
+  txn: KvTxn,
+  tables: LeaseTables,
+  request: LockRequest,
+  mode: RequestMode,
+): Steps<Decision> {
+  const outcome = yield* requestLock(txn, tables, request, mode);
+  return { outcome, tables, snapshotTs: must(txn.snapshotTs) };
+}
+
+function removedFromQueue({ name, lease }: LockRequest): SqlError {
+  const message = `lease ${lease} is no longer waiting for lock "${name}"`;
+  return new SqlError(SQLSTATE.LOCK_NOT_AVAILABLE, message, {
+    detail: 'Another session called coord.unlock(), or cancelled a wait with the same lease.',
+    hint: 'Call coord.lock() again to join the end of the queue.',
+  });
+}

@@ -1,0 +1,151 @@
+/** `coord.lock`, `coord.try_lock` and `coord.unlock`. */
+import { cancellationOf } from '../../../src/base/cancellation.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { wait, type Steps } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { coordTable } from '../../coord/coord-tables.ts';
+import { leaseTablesIn } from '../../coord/leases/lease-tables.ts';
+import { unlock } from '../../coord/locks/lock-queue.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { SessionTimer } from '../session-env.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import type { CoordFunction } from './coord-function.ts';
+import { currentRole, required } from './lease-functions.ts';
+import { nameArgument } from './name-argument.ts';
+import { requireRowAllowed, writableBlock } from './row-access.ts';
+
+const LOCK_NAME_BYTES_MAX = 1024;
+const LOCK_VALUE_BYTES_MAX = 1 << 20;
+const SIGNATURE = '(name text, lease bigint, value text DEFAULT NULL) RETURNS bigint';
+
+export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
+  {
+    symbol: 'lock',
+    declaration: `lock${SIGNATURE}`,
+    hasLastingEffects: true,
+    run: (ctx, args) => acquire(ctx, args, 'lock'),
+  },
+  {
+    symbol: 'try_lock',
+    declaration: `try_lock${SIGNATURE}`,
+    hasLastingEffects: true,
+    run: (ctx, args) => acquire(ctx, args, 'try_lock'),
+  },
+  {
+    symbol: 'unlock',
+    declaration:
+      'unlock(name text, token bigint DEFAULT NULL, lease bigint DEFAULT NULL) RETURNS boolean',
+    *run(ctx, [given, token = null, lease = null]) {
+      const name = nameArgument(given, 'lock name', LOCK_NAME_BYTES_MAX);
+      const { txn, catalog } = writableBlock(ctx, 'unlock');
+      const tables = yield* leaseTablesIn(catalog);
+      return yield* unlock(txn, tables, {
+        name,
+        token: token as bigint | null,
+        lease: lease as bigint | null,
+        role: yield* currentRole(ctx),
+        checkPolicies: (row) =>
+          requireRowAllowed(ctx, tables.locks.table, 'delete', row, `lock "${name}"`),
+      });
+    },
+  },
+];
+
+function* acquire(
+  ctx: SessionContext,
+  args: readonly Datum[],
+  fn: 'lock' | 'try_lock',
+): Steps<Datum> {
+  const name = nameArgument(args[0], 'lock name', LOCK_NAME_BYTES_MAX);
+  const lease = required(args[1], 'lease id') as bigint;
+  const value = valueArgument(args[2]);
+  const block = writableBlock(ctx, fn);
+  if (fn === 'lock') requireUnused(block);
+  const role = yield* currentRole(ctx);
+  const { table, fence } = yield* coordTable(block.catalog, 'locks');
+  if (table.rowSecurity?.isEnabled === true)
+    yield* ctx.inBlock(block, checkPolicies(ctx, table, [name, 0n, lease, value, null]));
+  const locks = ctx.shared.coord.locksOf(block.catalog.database);
+  const limit = new WaitLimit(ctx);
+  const beginWait = fn === 'lock' ? () => limit.begin() : undefined;
+  try {
+    const call = { name, lease, value, role, checked: fence, signal: ctx.signal, beginWait };
+    return (yield* wait(locks.acquire(call))) ?? null;
+  } finally {
+    limit.end();
+  }
+}
+
+/** A snapshot from before the grant would show neither the lock nor the writes of its previous holder. */
+function requireUnused({ txn, tableLocks }: TransactionBlock): void {
+  if (txn.snapshotTs === undefined && !txn.hasWrites && tableLocks.length === 0) return;
+  throw new SqlError(
+    SQLSTATE.ACTIVE_SQL_TRANSACTION,
+    'coord.lock() cannot run in a transaction that has already read or written data',
+    {
+      detail: 'The transaction would keep its snapshot and its row locks during the wait.',
+      hint: 'Get the lease in an earlier transaction, and pass its id as a parameter or a constant.',
+    },
+  );
+}
+
+/** A policy may read tables, so it runs in a block of its own. The caller's transaction must not get a snapshot. */
+function* checkPolicies(ctx: SessionContext, locks: TableDescriptor, row: Row): Steps<void> {
+  const block = ctx.beginBlock(false, { isReadOnly: true });
+  try {
+    yield* requireRowAllowed(ctx, locks, 'insert', row, `lock "${row[0] as string}"`);
+  } finally {
+    block.rollback();
+    block.releaseMemory();
+  }
+}
+
+function valueArgument(value: Datum | undefined): string | null {
+  if (typeof value !== 'string') return null;
+  if (Buffer.byteLength(value) <= LOCK_VALUE_BYTES_MAX) return value;
+  throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'lock value is too long', {
+    hint: `Use at most ${LOCK_VALUE_BYTES_MAX} bytes.`,
+  });
+}
+
+/** Ends a wait on cancellation, after `lock_timeout`, or when the client closes its side of the connection. */
+class WaitLimit {
+  readonly #ctx: SessionContext;
+  readonly #signal: AbortSignal;
+  #abort: AbortController | undefined;
+  #timer: SessionTimer | undefined;
+
+  constructor(ctx: SessionContext) {
+    this.#ctx = ctx;
+    this.#signal = ctx.signal;
+  }
+
+  begin(): AbortSignal {
+    const { settings, shared, inputEnd } = this.#ctx;
+    const abort = (this.#abort = new AbortController());
+    const { lockTimeoutMs } = settings.config;
+    if (lockTimeoutMs > 0) {
+      this.#timer = shared.env.scheduler.after(lockTimeoutMs, () => {
+        abort.abort(new KvError('lock_timeout', 'the lock was not granted in time'));
+      });
+    }
+    cancellationOf(this.#signal).onCancel(this.#onCancel);
+    inputEnd.onCancel(this.#onCancel);
+    if (this.#signal.aborted || inputEnd.isCancelled) this.#onCancel();
+    return abort.signal;
+  }
+
+  end(): void {
+    this.#timer?.cancel();
+    cancellationOf(this.#signal).offCancel(this.#onCancel);
+    this.#ctx.inputEnd.offCancel(this.#onCancel);
+  }
+
+  readonly #onCancel = (): void => {
+    const reason: unknown = this.#signal.reason;
+    this.#abort?.abort(reason ?? new SqlError('08006', 'connection to client lost'));
+  };
+}
