@@ -184,12 +184,12 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
 
   getVersions(
     keys: readonly Key[],
-    table: TableFence,
+    table: TableFence | undefined,
   ): MaybePromise<readonly (KvVersion | undefined)[]> {
     if (this.#deferred.needsFlush(table))
       return thenMaybe(this.#flush(table), () => this.getVersions(keys, table));
     const values = this.writes.overlay(keys, (missing) => {
-      this.reads.addTable(table.tableId);
+      if (table !== undefined) this.reads.addTable(table.tableId);
       this.reads.addPoints(missing, undefined);
       return this.#readKeys(missing, table, true);
     });

@@ -56,6 +56,7 @@ import { NodeDatabases } from './node/node-databases.ts';
 import { ConflictStats } from './stats/conflict-stats.ts';
 import { StatementStats } from './stats/statement-stats.ts';
 import { SqlInspector } from './activity/sql-inspector.ts';
+import { KeyCatalog } from './coord/key-catalog.ts';
 import { CacheMemory } from './run/cache-memory.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
 import { NO_SESSION } from './evaluation/no-session.ts';
@@ -174,6 +175,11 @@ export class SqlSessionFactory implements SessionFactory {
   stop(): Promise<void> {
     this.coord.stop();
     return this.#shared.reserves.stop();
+  }
+
+  /** Returns the catalog of etcd's keys in the database with this name. */
+  keyCatalog(database: string): KeyCatalog {
+    return new KeyCatalog(this.#shared, database, this.#options.databases ?? []);
   }
 
   inspector(): SqlInspector {

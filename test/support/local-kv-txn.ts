@@ -179,7 +179,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#kv.answer(() => keys.map((k) => this.#get(k, table, filter)));
   }
 
-  getVersions(keys: readonly Key[], table: TableFence): MaybePromise<(KvVersion | undefined)[]> {
+  getVersions(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+  ): MaybePromise<(KvVersion | undefined)[]> {
     return this.#kv.answer(() =>
       keys.map((k) => {
         const value = this.#get(k, table);

@@ -88,7 +88,7 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
 
   override getVersions(
     keys: readonly Key[],
-    table: TableFence,
+    table: TableFence | undefined,
   ): MaybePromise<readonly (KvVersion | undefined)[]> {
     for (const key of keys) {
       this.#check(key, table);

@@ -33,6 +33,15 @@ export class KeyTables implements KeyCodecs {
   /** The key of the row that has the revision of the last compaction. */
   readonly compactedKey: Key;
   readonly #byLease: IndexCodec;
+  readonly #readKey: (row: KvRow) => Row;
+  readonly #readLease: (row: KvRow) => Row;
+
+  /** Returns `known` if it has the same versions of the tables. */
+  static reusing(known: KeyTables | undefined, codecs: KeyCodecs): KeyTables {
+    const isSame =
+      known?.keys === codecs.keys && known.state === codecs.state && known.leases === codecs.leases;
+    return isSame ? known : new KeyTables(codecs);
+  }
 
   constructor({ keys, state, leases }: KeyCodecs) {
     this.keys = keys;
@@ -41,6 +50,8 @@ export class KeyTables implements KeyCodecs {
     this.revisionKey = state.primaryKey(['revision', null]);
     this.revisionValue = state.encodeValue(['revision', null]);
     this.compactedKey = state.primaryKey(['compacted', null]);
+    this.#readKey = keys.narrowReaderOf([0]);
+    this.#readLease = keys.narrowReaderOf([4]);
     this.#byLease = must(keys.indexes.find(({ index }) => index.name === 'kv_lease_idx'));
   }
 
@@ -81,7 +92,11 @@ export class KeyTables implements KeyCodecs {
   }
 
   keyOf(key: Key): Uint8Array {
-    return this.keys.readerOf([0])({ key, value: NO_BYTES })[0] as Uint8Array;
+    return this.#readKey({ key, value: NO_BYTES })[0] as Uint8Array;
+  }
+
+  leaseOf(row: KvRow): bigint {
+    return (this.#readLease(row)[0] as bigint | null) ?? 0n;
   }
 
   /** Returns the revision of the last compaction, or -1 if there was none. */

@@ -19,8 +19,11 @@ const LOCK = { strength: 'update', wait: 'block', timeoutMs: LOCK_WAIT_MS } as c
  * should come before other reads, because it advances the snapshot. Correctness does not depend on the lock.
  */
 export function* lockRevisionRow(txn: KvTxn, tables: KeyTables): Steps<void> {
+  const { readCount } = txn;
   try {
     yield* wait(txn.lock([tables.revisionKey], tables.state.fence, LOCK));
+    // A writer that gives up waiting for this lock must not abort the transaction.
+    txn.forgetReads({ readCount });
   } catch (error) {
     if (!(error instanceof KvError) || error.code !== 'lock_timeout') throw error;
   }

@@ -132,7 +132,7 @@ function resolveDatabase(
  */
 export function databaseFor(
   roles: RolesDescriptor,
-  options: SessionOptions,
+  options: Pick<SessionOptions, 'database' | 'user' | 'admittedTo'>,
   others: readonly string[] | undefined,
 ): Database {
   const { database, admittedTo } = options;

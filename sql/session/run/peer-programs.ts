@@ -15,6 +15,9 @@ import type {
   TableFence,
 } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
+import { PeerKeyPrograms } from '../../coord/keys/key-program.ts';
+import { isKeyProgram } from '../../coord/keys/program-codec.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { ReceivedProgram, encodeResult, runProgram } from './row-program.ts';
 import { LruCache } from '../node/lru-cache.ts';
@@ -40,6 +43,13 @@ export class PeerPrograms {
   /** Plan keys that could not be planned, each with the table version that it was sent for. */
   readonly #unplannable = new LruCache<string, TableFence>(UNPLANNABLE_MAX);
   readonly #signal = new AbortController().signal;
+  readonly #keyPrograms = new PeerKeyPrograms({
+    cached: (id) => this.#shared.databases.cachedStateWith(id)?.catalogCache.byId(id),
+    load: async (id) => {
+      const found = await run(newestAnywhere(this.#shared.kv, id, this.#signal));
+      if (found) this.#shared.databases.stateOf(found.database).catalogCache.put(found.descriptor);
+    },
+  });
 
   constructor(shared: Pick<SharedState, 'callRunner' | 'databases' | 'kv' | 'statements'>) {
     this.#shared = shared;
@@ -48,6 +58,7 @@ export class PeerPrograms {
 
   /** Implements `ProgramRunner`. Returns false if the program was refused or did not change its row. */
   run(bytes: Uint8Array, txn: KvTxn): ReturnType<ProgramRunner> {
+    if (isKeyProgram(bytes)) return this.#keyPrograms.run(bytes, txn);
     const writes = CheckedWrites.decode(bytes);
     if (writes !== undefined) return writes.run(txn);
     const received = new ReceivedProgram(bytes);

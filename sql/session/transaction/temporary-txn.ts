@@ -86,7 +86,7 @@ export class TemporaryTxn implements SessionTxn {
   /** The rows of a temporary table have no commit timestamps. */
   getVersions(
     keys: readonly Key[],
-    table: TableFence,
+    table: TableFence | undefined,
   ): MaybePromise<readonly (KvVersion | undefined)[]> {
     if (!isTemporaryTable(table)) return this.#txn.getVersions(keys, table);
     const values = keys.map((key) => this.#store.rows.get(key));

@@ -264,7 +264,7 @@ export interface KvTxn {
    */
   getVersions(
     keys: readonly Key[],
-    table: TableFence,
+    table: TableFence | undefined,
   ): MaybePromise<readonly (KvVersion | undefined)[]>;
   /**
    * Checks which keys have a row at the snapshot, overlaid with the transaction's own writes. For a row that exists,

@@ -16,7 +16,7 @@ export abstract class ProgramTxn {
 
   getVersions(
     _keys: readonly Key[],
-    _table: TableFence,
+    _table: TableFence | undefined,
   ): MaybePromise<readonly (KvVersion | undefined)[]> {
     return notInProgram();
   }

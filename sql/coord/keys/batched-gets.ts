@@ -1,0 +1,87 @@
+/**
+ * Reads the single keys that are requested in one iteration of the event loop together, at one snapshot. A batch is
+ * closed before its snapshot is taken, so each read is linearizable. Latest reads would starve on the revision row.
+ */
+import { must } from '../../../src/base/assert.ts';
+import type { KvVersion, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { KeyTables } from './key-tables.ts';
+import type { StorePorts } from './store-ports.ts';
+
+const BATCH_KEYS_MAX = 64;
+
+/** The store has no change above `revision` and at or below `ts`. */
+export interface StorePosition {
+  readonly revision: number;
+  readonly ts: Timestamp;
+}
+
+interface BatchResult extends StorePosition {
+  readonly versions: readonly (KvVersion | undefined)[];
+}
+
+interface Batch {
+  readonly tables: KeyTables;
+  readonly keys: Key[];
+  readonly result: Promise<BatchResult>;
+}
+
+export class BatchedGets {
+  readonly #ports: StorePorts;
+  #open: Batch | undefined;
+
+  constructor(ports: StorePorts) {
+    this.#ports = ports;
+  }
+
+  position(tables: KeyTables): Promise<StorePosition> {
+    return this.#batchFor(tables).result;
+  }
+
+  get<T>(
+    tables: KeyTables,
+    key: Key,
+    use: (version: KvVersion | undefined, position: StorePosition) => T,
+  ): Promise<T> {
+    const { keys, result } = this.#batchFor(tables);
+    const at = keys.push(key) - 1;
+    return result.then((found) => use(found.versions[at], found));
+  }
+
+  #batchFor(tables: KeyTables): Batch {
+    const open = this.#open;
+    if (open?.tables === tables && open.keys.length < BATCH_KEYS_MAX) return open;
+    const keys: Key[] = [];
+    return (this.#open = { tables, keys, result: this.#readSoon(tables, keys) });
+  }
+
+  async #readSoon(tables: KeyTables, keys: readonly Key[]): Promise<BatchResult> {
+    const { kv, scheduler, signal } = this.#ports;
+    await new Promise<void>((resolve) => scheduler.defer(resolve));
+    if (this.#open?.keys === keys) this.#open = undefined;
+    const txn = kv.begin({ txnMaxBytes: 0, signal });
+    try {
+      const versions = await readWithRevision(txn, tables, keys);
+      return { versions, revision: versions[keys.length]?.ts ?? 0, ts: must(txn.snapshotTs) };
+    } finally {
+      txn.rollback();
+    }
+  }
+}
+
+async function readWithRevision(
+  txn: SessionTxn,
+  { keys: table, state, revisionKey }: KeyTables,
+  keys: readonly Key[],
+): Promise<readonly (KvVersion | undefined)[]> {
+  try {
+    return await txn.getVersions([...keys, revisionKey], table.fence);
+  } catch (error) {
+    if (!(error instanceof SchemaMismatch)) throw error;
+    // After a manual split between the tables, the revision row's range does not have the fence of `coord.kv`.
+    const versions = await txn.getVersions(keys, table.fence);
+    return versions.concat(await txn.getVersions([revisionKey], state.fence));
+  }
+}

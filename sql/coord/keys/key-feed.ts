@@ -1,0 +1,89 @@
+/** The changes of etcd's keys as watch events. The watchers of a node share one feed, and the event objects. */
+import { must } from '../../../src/base/assert.ts';
+import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
+import type { ChangeSource, KeyedChange } from '../../../src/base/kv/shared-feed/change-source.ts';
+import { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { KeyEvent } from './key-requests.ts';
+import { NO_BYTES, type KeyTables } from './key-tables.ts';
+import type { StorePorts } from './store-ports.ts';
+
+const BUFFER_BYTES = 16 * 2 ** 20;
+/** The memory of a change and its events, apart from the keys and values. */
+const CHANGE_BYTES = 512;
+
+/** A change is decoded when a watcher first needs it. */
+export class KeyChange implements KeyedChange {
+  readonly key: Key;
+  readonly ts: Timestamp;
+  readonly bytes: number;
+  readonly #tables: KeyTables;
+  readonly #change: FeedChange;
+  #event: KeyEvent | undefined;
+  #eventWithPrevious: KeyEvent | undefined;
+
+  constructor(tables: KeyTables, change: FeedChange) {
+    const { key, ts, value, old } = change;
+    this.key = key;
+    this.ts = ts;
+    this.bytes = CHANGE_BYTES + 2 * key.length + (value?.length ?? 0) + (old?.length ?? 0);
+    this.#tables = tables;
+    this.#change = change;
+  }
+
+  get isDelete(): boolean {
+    return this.#change.value === undefined;
+  }
+
+  get event(): KeyEvent {
+    return (this.#event ??= this.#decode());
+  }
+
+  get eventWithPrevious(): KeyEvent {
+    const { old, oldTs } = this.#change;
+    if (old === undefined) return this.event;
+    return (this.#eventWithPrevious ??= {
+      type: this.event.type,
+      kv: this.event.kv,
+      prevKv: this.#tables.decode(this.key, { value: old, ts: must(oldTs) }),
+    });
+  }
+
+  #decode(): KeyEvent {
+    const { key, ts, value } = this.#change;
+    if (value !== undefined) return { type: 'PUT', kv: this.#tables.decode(key, { value, ts }) };
+    const kv = {
+      key: this.#tables.keyOf(key),
+      createRevision: 0,
+      modRevision: ts,
+      version: 0,
+      value: NO_BYTES,
+      lease: 0n,
+    };
+    return { type: 'DELETE', kv };
+  }
+}
+
+export function keyFeedOf({ kv, scheduler }: StorePorts, tables: KeyTables): SharedFeed<KeyChange> {
+  const open = (after: Timestamp, signal: AbortSignal, span?: Span): ChangeSource<KeyChange> => {
+    const spans = [span ?? tables.keys.span];
+    const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, signal });
+    return {
+      close: () => feed.close(),
+      async next() {
+        const { changes, resolved } = await feed.next();
+        // A key that one transaction both creates and deletes has neither value.
+        const real = changes.filter(({ value, old }) => (value ?? old) !== undefined);
+        return { changes: real.map((change) => new KeyChange(tables, change)), resolved };
+      },
+    };
+  };
+  return new SharedFeed({
+    scheduler,
+    open,
+    now: () => kv.now(),
+    sizeOf: ({ bytes }) => bytes,
+    bufferBytes: BUFFER_BYTES,
+  });
+}

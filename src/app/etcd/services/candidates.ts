@@ -1,0 +1,146 @@
+/**
+ * The queue behind a lock or an election, in the layout of etcd's own recipes. Each candidate has the key `NAME/LEASE`,
+ * with the lease id in hexadecimal. The key with the lowest create revision wins.
+ */
+import type { KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
+import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
+import type {
+  Compare,
+  KeyRange,
+  KeyValue,
+  RangeRequest,
+  RequestOp,
+} from '../../../../sql/coord/keys/key-requests.ts';
+import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { EtcdError } from '../etcd-error.ts';
+import type { Caller, KeyStore, StoreHost } from './store-host.ts';
+
+/** The candidates at one snapshot, the winner first. */
+export interface Queue {
+  readonly store: KeyStore;
+  readonly kvs: readonly KeyValue[];
+  readonly revision: number;
+  readonly ts: Timestamp;
+}
+
+export interface Turn {
+  readonly revision: number;
+  readonly createRevision: number;
+}
+
+export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
+  return Buffer.concat([name, Buffer.from(`/${lease.toString(16)}`)]);
+}
+
+export function isCreatedAt(key: Uint8Array, createRevision: number): Compare {
+  return { key, rangeEnd: NO_BYTES, target: 'CREATE', result: 'EQUAL', createRevision };
+}
+
+export function putOf(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
+  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+  return { requestPut: { key, value, lease, ...flags } };
+}
+
+export class Candidates {
+  readonly #host: StoreHost;
+  readonly #caller: Caller;
+  /** The keys with the prefix `NAME/`. The byte after `/` is `0`. */
+  readonly #range: KeyRange;
+
+  constructor(host: StoreHost, caller: Caller, name: Uint8Array) {
+    this.#host = host;
+    this.#caller = caller;
+    const withSuffix = (suffix: string): Uint8Array => Buffer.concat([name, Buffer.from(suffix)]);
+    this.#range = { key: withSuffix('/'), rangeEnd: withSuffix('0') };
+  }
+
+  read(what: 'winner' | 'all keys'): Promise<Queue> {
+    const request: RangeRequest = {
+      ...this.#range,
+      limit: what === 'winner' ? 1 : 0,
+      revision: 0,
+      sortOrder: 'ASCEND',
+      sortTarget: 'CREATE',
+      serializable: false,
+      keysOnly: what === 'all keys',
+      countOnly: false,
+      minModRevision: 0,
+      maxModRevision: 0,
+      minCreateRevision: 0,
+      maxCreateRevision: 0,
+    };
+    return this.#host.call(this.#caller, 'r', async (store) => {
+      const [{ kvs, header }, ts] = await store.reads.rangeAt(request, this.#caller.signal);
+      return { store, kvs, revision: header.revision, ts };
+    });
+  }
+
+  /**
+   * Waits until `key` wins. A candidate further back waits for the second candidate ahead of it to leave, and then
+   * reads the queue again. So the next in line already knows that it is, and the hand-over needs no read.
+   */
+  async waitForTurn(key: Uint8Array): Promise<Turn> {
+    for (;;) {
+      const queue = await this.read('all keys');
+      const place = queue.kvs.findIndex((kv) => isSame(kv.key, key));
+      const own = queue.kvs[place];
+      if (own === undefined) throw new EtcdError('UNKNOWN', 'mutex: session is expired');
+      const { createRevision } = own;
+      const ahead = queue.kvs[Math.max(place - 2, 0)];
+      if (ahead === undefined || place === 0) return { revision: queue.revision, createRevision };
+      let revision: number | undefined;
+      await this.follow(queue, place === 1 ? undefined : ahead.key, (changes) => {
+        if (changes.some((change) => ends(change, own))) return false;
+        revision = changes.find((change) => ends(change, ahead))?.ts;
+        return revision === undefined;
+      });
+      if (place === 1 && revision !== undefined) return { revision, createRevision };
+    }
+  }
+
+  /**
+   * Passes the changes of `key`, or of all candidates, to `visit` until it returns false. It also returns if it cannot
+   * go on from the queue's snapshot. The caller must then read the queue again.
+   */
+  async follow(
+    { store, ts }: Queue,
+    key: Uint8Array | undefined,
+    visit: (changes: readonly KeyChange[]) => MaybePromise<boolean>,
+  ): Promise<void> {
+    const { signal } = this.#caller;
+    const range = key === undefined ? this.#range : { key, rangeEnd: NO_BYTES };
+    if (store !== this.#host.lastStore) return;
+    const subscription = store.feed.subscribe(store.reads.tables.spanOf(range), ts);
+    const close = (): void => subscription.close();
+    signal.addEventListener('abort', close);
+    try {
+      while (!signal.aborted) {
+        const { changes, resolved } = await subscription.next();
+        // A part of a large revision could show that the winner has left, but not that the caller has too.
+        if (changes.some((change) => change.ts > resolved)) return;
+        await this.#host.recheck(this.#caller, 'r');
+        if (!(await visit(changes))) return;
+      }
+    } catch (error) {
+      const isClosed = error instanceof KvError && error.code === 'cancelled';
+      if (!isClosed && !isTooOld(error)) throw error;
+    } finally {
+      signal.removeEventListener('abort', close);
+      close();
+    }
+    if (signal.aborted) throw new KvError('cancelled', 'the call was canceled');
+  }
+}
+
+/** Whether the change removes the candidate from the queue. */
+export function ends({ event }: KeyChange, candidate: KeyValue): boolean {
+  const { key, createRevision } = event.kv;
+  return createRevision !== candidate.createRevision && isSame(key, candidate.key);
+}
+
+function isSame(one: Uint8Array, other: Uint8Array): boolean {
+  return Buffer.compare(one, other) === 0;
+}

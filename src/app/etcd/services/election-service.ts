@@ -1,0 +1,126 @@
+/** etcd's Lock and Election services. A lock is an election whose candidates have no value. */
+import type { KeyValue, RequestOp } from '../../../../sql/coord/keys/key-requests.ts';
+import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
+import { abandon } from '../../../base/maybe-promise.ts';
+import type { Headed, LeaderKey, LeaderResponse, ResponseStream } from '../etcd-api.ts';
+import { EtcdError } from '../etcd-error.ts';
+import { candidateKey, Candidates, ends, isCreatedAt, putOf } from './candidates.ts';
+import type { KvService } from './kv-service.ts';
+import type { LeaseService } from './lease-service.ts';
+import type { Caller, StoreHost } from './store-host.ts';
+
+/** As in etcd, a candidate without a lease gets one with this TTL, which is never renewed. */
+const DEFAULT_TTL_SECONDS = 60;
+
+interface Candidacy {
+  readonly name: Uint8Array;
+  readonly lease: bigint;
+  /** Absent for a lock. */
+  readonly value?: Uint8Array;
+}
+
+export class ElectionService {
+  readonly #host: StoreHost;
+  readonly #kv: KvService;
+  readonly #leases: LeaseService;
+
+  constructor(host: StoreHost, kv: KvService, leases: LeaseService) {
+    this.#host = host;
+    this.#kv = kv;
+    this.#leases = leases;
+  }
+
+  async campaign(request: Candidacy, caller: Caller): Promise<Headed & { leader: LeaderKey }> {
+    const { name, value } = request;
+    await this.#host.recheck(caller, 'rawd');
+    const lease =
+      request.lease || (await this.#leases.grant({ id: 0n, ttl: DEFAULT_TTL_SECONDS }, caller)).id;
+    const key = candidateKey(name, lease);
+    const put = putOf(key, value ?? NO_BYTES, lease);
+    const failure = value === undefined ? [] : [unlessValueIs(key, value, put)];
+    const enqueue = { compare: [isCreatedAt(key, 0)], success: [put], failure };
+    const { succeeded } = await this.#kv.txn(enqueue, caller);
+    try {
+      const turn = await new Candidates(this.#host, caller, name).waitForTurn(key);
+      const leader = { name, key, rev: turn.createRevision, lease };
+      return { header: { revision: turn.revision }, leader };
+    } catch (error) {
+      // If this fails too, the key stays until its lease ends.
+      if (succeeded || caller.signal.aborted)
+        abandon(this.unlock(key, { ...caller, signal: this.#host.signal }));
+      throw error;
+    }
+  }
+
+  async unlock(key: Uint8Array, caller: Caller): Promise<Headed> {
+    const request = { key, rangeEnd: NO_BYTES, prevKv: false };
+    return { header: (await this.#kv.deleteRange(request, caller)).header };
+  }
+
+  async proclaim(
+    leader: LeaderKey | undefined,
+    value: Uint8Array,
+    caller: Caller,
+  ): Promise<Headed> {
+    const { key, rev, lease } = required(leader);
+    const success = [putOf(key, value, lease)];
+    const request = { compare: [isCreatedAt(key, rev)], success, failure: [] };
+    const { header, succeeded } = await this.#kv.txn(request, caller);
+    if (!succeeded) throw new EtcdError('UNKNOWN', 'election: not leader');
+    return { header };
+  }
+
+  async resign(leader: LeaderKey | undefined, caller: Caller): Promise<Headed> {
+    const { key, rev } = required(leader);
+    const success = [{ requestDeleteRange: { key, rangeEnd: NO_BYTES, prevKv: false } }];
+    const request = { compare: [isCreatedAt(key, rev)], success, failure: [] };
+    return { header: (await this.#kv.txn(request, caller)).header };
+  }
+
+  async leader(name: Uint8Array, caller: Caller): Promise<LeaderResponse> {
+    const { kvs, revision } = await new Candidates(this.#host, caller, name).read('winner');
+    const [kv] = kvs;
+    if (kv === undefined) throw new EtcdError('UNKNOWN', 'election: no leader');
+    return { header: { revision }, kv };
+  }
+
+  /** Sends the leader and each of its proclamations, until the call is canceled. */
+  async observe(
+    name: Uint8Array,
+    responses: ResponseStream<LeaderResponse>,
+    caller: Caller,
+  ): Promise<never> {
+    const candidates = new Candidates(this.#host, caller, name);
+    let last: KeyValue | undefined;
+    const send = async (kv: KeyValue, revision: number): Promise<void> => {
+      if (last?.modRevision === kv.modRevision && Buffer.compare(last.key, kv.key) === 0) return;
+      last = kv;
+      if (!responses.send({ header: { revision }, kv })) await responses.drained();
+    };
+    for (;;) {
+      const queue = await candidates.read('winner');
+      let [leader] = queue.kvs;
+      if (leader !== undefined) await send(leader, queue.revision);
+      await candidates.follow(queue, leader?.key, async (changes) => {
+        for (const change of changes) {
+          const { kv } = change.event;
+          // The first candidate of an empty queue wins, even if it has already left again.
+          leader ??= kv;
+          if (ends(change, leader)) return false;
+          if (Buffer.compare(kv.key, leader.key) === 0) await send(kv, change.ts);
+        }
+        return true;
+      });
+    }
+  }
+}
+
+function unlessValueIs(key: Uint8Array, value: Uint8Array, op: RequestOp): RequestOp {
+  const compare = { key, rangeEnd: NO_BYTES, target: 'VALUE', result: 'EQUAL', value } as const;
+  return { requestTxn: { compare: [compare], success: [], failure: [op] } };
+}
+
+function required(leader: LeaderKey | undefined): LeaderKey {
+  if (leader === undefined) throw new EtcdError('UNKNOWN', '"leader" field must be provided');
+  return leader;
+}

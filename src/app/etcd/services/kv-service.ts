@@ -1,0 +1,69 @@
+/** etcd's KV service. */
+import type {
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  TxnResponse,
+} from '../../../../sql/coord/keys/key-requests.ts';
+import {
+  checkTxn,
+  requireKey,
+  type TxnSummary,
+} from '../../../../sql/coord/keys/request-checks.ts';
+import type { KeyTxn } from '../../../../sql/coord/keys/txn-evaluator.ts';
+import { must } from '../../../base/assert.ts';
+import { run } from '../../../base/steps.ts';
+import type { Headed } from '../etcd-api.ts';
+import { translated } from './service-errors.ts';
+import type { Caller, StoreHost } from './store-host.ts';
+
+const NONE: readonly never[] = [];
+
+export class KvService {
+  readonly #host: StoreHost;
+
+  constructor(host: StoreHost) {
+    this.#host = host;
+  }
+
+  range(request: RangeRequest, caller: Caller): Promise<RangeResponse> {
+    return this.#host.call(caller, 'r', ({ reads }) => {
+      requireKey(request);
+      return reads.range(request, caller);
+    });
+  }
+
+  async put(requestPut: PutRequest, caller: Caller): Promise<PutResponse> {
+    const request = { compare: NONE, success: [{ requestPut }], failure: NONE, isSingleCall: true };
+    return must((await this.txn(request, caller)).responses[0]?.responsePut);
+  }
+
+  async deleteRange(range: DeleteRangeRequest, caller: Caller): Promise<DeleteRangeResponse> {
+    const success = [{ requestDeleteRange: range }];
+    const request = { compare: NONE, success, failure: NONE, isSingleCall: true };
+    return must((await this.txn(request, caller)).responses[0]?.responseDeleteRange);
+  }
+
+  txn(request: KeyTxn, caller: Caller): Promise<TxnResponse> {
+    let summary: TxnSummary;
+    try {
+      summary = checkTxn(request);
+    } catch (error) {
+      return Promise.reject(translated(error));
+    }
+    const { reads, puts, deletes } = summary;
+    const privileges = (reads ? 'r' : '') + (puts ? 'aw' : '') + (deletes ? 'd' : '');
+    return this.#host.call(caller, privileges, ({ writes }) =>
+      run(writes.txn(request, summary, caller)),
+    );
+  }
+
+  compact(revision: number, caller: Caller): Promise<Headed> {
+    return this.#host.call(caller, 'd', async ({ writes }) => ({
+      header: { revision: await run(writes.compact(revision, caller)) },
+    }));
+  }
+}

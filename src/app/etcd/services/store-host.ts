@@ -1,0 +1,238 @@
+/**
+ * Keeps a node's key store attached to the tables of the `coord` extension, and admits calls to it. It installs the
+ * extension only until it has found it once, so that an administrator can drop it, for example before a restore.
+ */
+import { keyFeedOf, type KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
+import { KeyHistory } from '../../../../sql/coord/keys/key-history.ts';
+import { KeyReads } from '../../../../sql/coord/keys/key-reads.ts';
+import type { KeyTables } from '../../../../sql/coord/keys/key-tables.ts';
+import { KeyWrites } from '../../../../sql/coord/keys/key-writes.ts';
+import type { StorePorts } from '../../../../sql/coord/keys/store-ports.ts';
+import { SqlError } from '../../../../sql/errors/sql-error.ts';
+import { SQLSTATE } from '../../../../sql/errors/sqlstate.ts';
+import type {
+  KeyCatalog,
+  KeyCatalogVersion,
+  KeyRole,
+} from '../../../../sql/session/coord/key-catalog.ts';
+import type { Env, Timer } from '../../../base/env/env.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import type { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
+import { abandon, isPromise, thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { SINCE } from '../../../base/version.ts';
+import type { EtcdCall } from '../etcd-api.ts';
+import { EtcdError } from '../etcd-error.ts';
+import { permissionDenied, translated } from './service-errors.ts';
+
+/** How often the node notices a change of the extension or of privileges, while no call or event makes it look. */
+const TICK_MS = 1000;
+const HISTORY_INTERVAL_MS = 180_000;
+const SCHEMA_TRIES_MAX = 5;
+
+export interface KeyStore {
+  /** The OID of the database. */
+  readonly database: number;
+  readonly reads: KeyReads;
+  readonly writes: KeyWrites;
+  readonly feed: SharedFeed<KeyChange>;
+}
+
+export interface Caller extends EtcdCall {
+  /** Present in a long call, which must not become a superuser's if its role is dropped or renamed. */
+  readonly pinned?: { oid: number | undefined } | undefined;
+}
+
+export interface StoreHostPorts {
+  readonly env: Env;
+  readonly catalog: KeyCatalog;
+  readonly database: string;
+  /** Runs `CREATE EXTENSION`. */
+  install(): Promise<void>;
+  onTick(): void;
+}
+
+interface Opened {
+  readonly store: KeyStore;
+  readonly version: KeyCatalogVersion;
+}
+
+export class StoreHost {
+  readonly #ports: StoreHostPorts;
+  readonly #storePorts: StorePorts;
+  readonly #stopping = new AbortController();
+  #opened: Opened | undefined;
+  #opening: Promise<void> | undefined;
+  #wasInstalled = false;
+  #timer: Timer | undefined;
+  #isMaintaining = false;
+  #historyDueMs = 0;
+  /** The last failure of the background work, which is logged only once. */
+  #problem: string | undefined;
+
+  constructor(ports: StoreHostPorts) {
+    const { clock, scheduler } = ports.env;
+    this.#ports = ports;
+    this.#storePorts = { kv: ports.catalog.kv, clock, scheduler, signal: this.#stopping.signal };
+  }
+
+  get signal(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** The store as the node last knew it, without any check. */
+  get lastStore(): KeyStore | undefined {
+    return this.#opened?.store;
+  }
+
+  /** Returns the last store, and opens one only if there is none. */
+  async anyStore(): Promise<KeyStore> {
+    return this.lastStore ?? (await this.#open()).store;
+  }
+
+  start(): void {
+    this.#timer = this.#ports.env.scheduler.after(TICK_MS, () => this.start());
+    if (!this.#isMaintaining) void this.#maintain();
+    this.#ports.onTick();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#stopping.abort();
+    this.#opened?.store.feed.close();
+  }
+
+  pin(call: EtcdCall): Caller {
+    const caller = { user: call.user, signal: call.signal, pinned: { oid: undefined } };
+    abandon(this.call(caller, '', () => undefined));
+    return caller;
+  }
+
+  /** Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change. */
+  async call<T>(
+    caller: Caller,
+    privileges: string,
+    work: (store: KeyStore, role: KeyRole) => MaybePromise<T>,
+  ): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      try {
+        const opening = this.#open();
+        const { store, version } = isPromise(opening) ? await opening : opening;
+        return await work(store, admit(version, caller, privileges));
+      } catch (error) {
+        if (!(error instanceof SchemaMismatch) || tries === SCHEMA_TRIES_MAX)
+          throw translated(error);
+        this.#ports.catalog.forget(error.tableId);
+      }
+    }
+  }
+
+  /** Returns the current store if the caller still has `privileges`. It waits only after a change of the catalog. */
+  recheck(caller: Caller, privileges: string): MaybePromise<KeyStore> {
+    return thenMaybe(this.#open(), ({ store, version }) => {
+      admit(version, caller, privileges);
+      return store;
+    });
+  }
+
+  #open(): MaybePromise<Opened> {
+    if (this.signal.aborted) throw new EtcdError('UNAVAILABLE', 'etcdserver: server stopped');
+    const opened = this.#opened;
+    if (opened !== undefined && this.#ports.catalog.isCurrent(opened.version)) return opened;
+    this.#opening ??= this.#attach().finally(() => (this.#opening = undefined));
+    return this.#opening.then(() => this.#open());
+  }
+
+  async #attach(): Promise<void> {
+    if (this.#storePorts.kv.clusterVersion() < SINCE.coordination) {
+      const message = `etcdserver: not capable until every node runs version ${SINCE.coordination} or newer`;
+      throw new EtcdError('UNAVAILABLE', message);
+    }
+    const version = await this.#loadCatalog();
+    const { tables, cache } = version;
+    let store = this.#opened?.store;
+    if (store?.reads.tables.keys.prefix !== tables.keys.prefix) {
+      await this.#detach();
+      store = await this.#openStore(tables, cache.database);
+    }
+    store.reads.tables = tables;
+    this.#opened = { store, version };
+  }
+
+  async #loadCatalog(): Promise<KeyCatalogVersion> {
+    const { catalog, database } = this.#ports;
+    try {
+      const version = await catalog.load(this.signal);
+      this.#wasInstalled = true;
+      return version;
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error;
+      const lacksExtension = error.sqlState === SQLSTATE.UNDEFINED_OBJECT;
+      if (!lacksExtension && error.sqlState !== SQLSTATE.INVALID_CATALOG_NAME) throw error;
+      if (lacksExtension && !this.#wasInstalled) return this.#install();
+      await this.#detach();
+      const problem = lacksExtension
+        ? `extension "coord" is not installed: run CREATE EXTENSION coord in database "${database}"`
+        : error.message;
+      throw new EtcdError('FAILED_PRECONDITION', `etcdserver: ${problem}`);
+    }
+  }
+
+  /** The nodes of a new cluster all do this at once, so a failure counts only if the extension is still missing. */
+  async #install(): Promise<KeyCatalogVersion> {
+    let failure: unknown;
+    await this.#ports.install().catch((error: unknown) => (failure = error));
+    try {
+      const version = await this.#ports.catalog.load(this.signal);
+      this.#wasInstalled = true;
+      return version;
+    } catch (error) {
+      throw failure ?? error;
+    }
+  }
+
+  async #openStore(tables: KeyTables, database: number): Promise<KeyStore> {
+    const ports = this.#storePorts;
+    const reads = new KeyReads(ports, tables, await KeyHistory.open(ports, tables));
+    return { database, reads, writes: new KeyWrites(ports, reads), feed: keyFeedOf(ports, tables) };
+  }
+
+  /** Closes the store of dropped tables. */
+  async #detach(): Promise<void> {
+    const store = this.#opened?.store;
+    await store?.reads.history.release();
+    this.#opened = undefined;
+    store?.feed.close();
+  }
+
+  async #maintain(): Promise<void> {
+    const { clock, log } = this.#ports.env;
+    this.#isMaintaining = true;
+    try {
+      const { reads } = (await this.#open()).store;
+      if (clock.monotonicMs() >= this.#historyDueMs) {
+        await reads.history.advance((await reads.state()).compacted);
+        this.#historyDueMs = clock.monotonicMs() + HISTORY_INTERVAL_MS;
+      }
+      this.#problem = undefined;
+    } catch (error) {
+      if (error instanceof SchemaMismatch) this.#ports.catalog.forget(error.tableId);
+      const isTransient =
+        error instanceof KvError ||
+        (error instanceof SqlError && error.sqlState === SQLSTATE.CANNOT_CONNECT_NOW);
+      if (isTransient || this.signal.aborted || this.#problem === String(error)) return;
+      this.#problem = String(error);
+      log.warn({ error: this.#problem }, 'etcd: the keys are unavailable');
+    } finally {
+      this.#isMaintaining = false;
+    }
+  }
+}
+
+function admit(version: KeyCatalogVersion, { user, pinned }: Caller, needed: string): KeyRole {
+  const role = version.roleOf(user);
+  const { oid, privileges } = role;
+  if (privileges === undefined || (pinned !== undefined && (pinned.oid ??= oid) !== oid))
+    throw permissionDenied();
+  for (const letter of needed) if (!privileges.includes(letter)) throw permissionDenied();
+  return role;
+}

@@ -1,0 +1,205 @@
+/**
+ * One watch. It takes changes from its subscription only as fast as the client reads, and sends whole revisions in
+ * order. The header of a response never passes what the watch has delivered, so a client can always resume after it.
+ */
+import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
+import type { KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
+import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
+import type { KeyEvent } from '../../../../sql/coord/keys/key-requests.ts';
+import { must } from '../../../base/assert.ts';
+import type { ChangeBatch } from '../../../base/kv/shared-feed/change-source.ts';
+import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
+import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Span } from '../../../base/span.ts';
+import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import type { WatchCreateRequest, WatchResponse } from '../etcd-api.ts';
+import type { KeyStore } from './store-host.ts';
+
+/** A response takes further revisions up to this size. It is also the size of a fragment. */
+const RESPONSE_BYTES = 2 ** 20;
+/** A watch that one revision would send more than this ends as compacted, so that its client reads the keys again. */
+const REVISION_BYTES_MAX = 128 * 2 ** 20;
+
+/** The stream that a watcher belongs to. */
+export interface WatcherOutput {
+  /** Events above this timestamp have to wait for the answer to a progress request. */
+  readonly limit: Timestamp;
+  /** Returns a promise if a response with this timestamp cannot be sent now. The caller must then ask again. */
+  blocker(ts: Timestamp): Promise<void> | undefined;
+  /** Fails if the client may no longer read `store`. */
+  recheck(store: KeyStore): MaybePromise<void>;
+  send(response: WatchResponse): void;
+  onAdvance(watcher: Watcher): void;
+  onError(watcher: Watcher, error: unknown): void;
+}
+
+export interface WatcherStart {
+  readonly id: bigint;
+  readonly request: WatchCreateRequest;
+  readonly store: KeyStore;
+  readonly span: Span;
+  readonly after: Timestamp;
+  /** The revision in the header of the `created` response. */
+  readonly revision: number;
+}
+
+export class Watcher {
+  readonly id: bigint;
+  readonly request: WatchCreateRequest;
+  readonly store: KeyStore;
+  /** Every event at or below this timestamp has been sent. */
+  position: Timestamp;
+  /** The revision in the last header. */
+  revision: number;
+  readonly #output: WatcherOutput;
+  readonly #span: Span;
+  #subscription: Subscription<KeyChange>;
+  /** The highest timestamp that the stream waits for this watcher to reach. */
+  #wanted = TS_ZERO;
+  /** The revision of a progress notification that is due. */
+  #notifiesAt: number | undefined;
+  #isQuiet = true;
+  #isClosed = false;
+
+  constructor(output: WatcherOutput, { id, request, store, span, after, revision }: WatcherStart) {
+    this.id = id;
+    this.request = request;
+    this.store = store;
+    this.position = after;
+    this.revision = revision;
+    this.#output = output;
+    this.#span = span;
+    this.#subscription = store.feed.subscribe(span, after);
+  }
+
+  start(): void {
+    this.#run().catch((error: unknown) => {
+      if (!this.#isClosed) this.#output.onError(this, error);
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#subscription.close();
+  }
+
+  /** Makes `position` reach `ts` as soon as possible, even without events. */
+  catchUp(ts: Timestamp): void {
+    this.#wanted = maxTimestamp(this.#wanted, ts);
+    this.#subscription.wakeAt(ts);
+  }
+
+  /** Sends a progress notification, if no event has been sent since the last call. */
+  notify(revision: number): void {
+    const isDue = this.#isQuiet && this.request.startRevision <= revision + 1;
+    this.#isQuiet = true;
+    if (!isDue) return;
+    this.#notifiesAt = revision;
+    this.catchUp(revision as Timestamp);
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isClosed) {
+      const full = this.#output.blocker(TS_ZERO);
+      if (full !== undefined) {
+        await full;
+        continue;
+      }
+      const { changes, resolved } = await this.#nextRevisions();
+      for (let at = 0; at < changes.length && !(this.#isClosed as boolean);) {
+        const { ts } = must(changes[at]);
+        this.#advance((ts - 1) as Timestamp);
+        const waiting = this.#output.blocker(ts) ?? this.#output.recheck(this.store);
+        if (isPromise(waiting)) await waiting;
+        else at = this.#sendFrom(changes, at);
+      }
+      this.#advance(resolved);
+    }
+  }
+
+  /** Returns the next whole revisions, without the events that the filters exclude. */
+  async #nextRevisions(): Promise<ChangeBatch<KeyChange>> {
+    for (;;) {
+      try {
+        const batch = await this.#subscription.next();
+        const { changes, resolved } = isWhole(batch) ? batch : await this.#complete(batch);
+        const { filters } = this.request;
+        if (filters.length === 0) return { changes, resolved };
+        const isSent = ({ isDelete }: KeyChange): boolean =>
+          !filters.includes(isDelete ? 'NODELETE' : 'NOPUT');
+        return { changes: changes.filter(isSent), resolved };
+      } catch (error) {
+        if (!isTooOld(error)) throw error;
+        await this.#skipCollected();
+      }
+    }
+  }
+
+  /** Reads the rest of the large revision with which a batch ends. */
+  async #complete(first: ChangeBatch<KeyChange>): Promise<ChangeBatch<KeyChange>> {
+    const changes = [...first.changes];
+    for (let bytes = 0, batch = first; ;) {
+      const { ts } = must(changes.at(-1));
+      if (ts <= batch.resolved) return { changes, resolved: batch.resolved };
+      if (bytes > REVISION_BYTES_MAX) throw new Compacted(ts + 1);
+      batch = await this.#subscription.next();
+      for (const change of batch.changes) {
+        changes.push(change);
+        bytes += change.bytes;
+      }
+    }
+  }
+
+  async #skipCollected(): Promise<void> {
+    const after = await this.store.reads.history.skipCollected(this.position);
+    if (this.#isClosed) return;
+    this.#subscription.close();
+    this.#subscription = this.store.feed.subscribe(this.#span, after);
+    this.position = after;
+    this.#subscription.wakeAt(this.#wanted);
+  }
+
+  /** Sends the revision at index `from`, and later ones that fit. Returns the index of the first change left. */
+  #sendFrom(changes: readonly KeyChange[], from: number): number {
+    const { limit } = this.#output;
+    const { prevKv, fragment } = this.request;
+    const parts: KeyEvent[][] = [[]];
+    let at = from;
+    for (let bytes = 0; at < changes.length; at++) {
+      const change = must(changes[at]);
+      const isFull = at > from && bytes + change.bytes > RESPONSE_BYTES;
+      if (change.ts !== this.revision && (isFull || parts.length > 1 || change.ts > limit)) break;
+      if (isFull && fragment) {
+        parts.push([]);
+        bytes = 0;
+      }
+      must(parts.at(-1)).push(prevKv ? change.eventWithPrevious : change.event);
+      bytes += change.bytes;
+      this.revision = change.ts;
+    }
+    const header = { revision: this.revision };
+    for (const events of parts)
+      this.#output.send({ header, watchId: this.id, events, fragment: events !== parts.at(-1) });
+    this.#isQuiet = false;
+    this.#notifiesAt = undefined;
+    return at;
+  }
+
+  #advance(ts: Timestamp): void {
+    if (this.#isClosed) return;
+    this.position = maxTimestamp(this.position, ts);
+    const due = this.#notifiesAt;
+    if (due !== undefined && due <= this.position) {
+      this.#notifiesAt = undefined;
+      if (due >= this.revision && this.#output.blocker(due as Timestamp) === undefined) {
+        this.revision = due;
+        this.#output.send({ header: { revision: due }, watchId: this.id });
+      }
+    }
+    this.#output.onAdvance(this);
+  }
+}
+
+function isWhole({ changes, resolved }: ChangeBatch<KeyChange>): boolean {
+  return (changes.at(-1)?.ts ?? TS_ZERO) <= resolved;
+}
