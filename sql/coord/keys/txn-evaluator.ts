@@ -4,6 +4,7 @@
  * evaluated afterwards (txn-response.ts).
  */
 import { wait, type Steps } from '../../../src/base/steps.ts';
+import { liveLease } from '../leases/lease-rows.ts';
 import { KeyError } from './key-errors.ts';
 import type {
   Compare,
@@ -157,11 +158,7 @@ function orderOf(compare: Compare, kv: KeyValue): number {
 }
 
 function* requireLease({ txn, tables }: KeyView, lease: bigint): Steps<void> {
-  if (lease === 0n) return;
-  const { leases } = tables;
-  const key = leases.primaryKey([lease]);
-  const value = yield* wait(txn.get(key, leases.fence));
-  if (value === undefined || leases.readRow({ key, value })[4] === true)
+  if (lease !== 0n && (yield* liveLease(txn, tables.leases, lease)) === undefined)
     throw new KeyError('lease_not_found');
 }
 

@@ -43,9 +43,7 @@ export class EtcdServices implements EtcdApi {
       onTick: () => this.#onTick(),
     });
     this.#kv = new KvService(this.#host);
-    this.#leases = new LeaseService(this.#host, () => {
-      throw new EtcdError('UNIMPLEMENTED', 'etcdserver: leases are not available');
-    });
+    this.#leases = new LeaseService(this.#host, (oid) => sessions.coord.leasesOf(oid));
     this.#elections = new ElectionService(this.#host, this.#kv, this.#leases);
   }
 
