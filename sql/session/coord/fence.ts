@@ -7,6 +7,7 @@ import { pointSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import { FENCED_BY_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
 import { isLive, readLease } from '../../coord/leases/lease-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -16,20 +17,17 @@ import type { AcceptedToken, FencingToken } from '../transaction/fencing-tokens.
 import { FencingTokens } from '../transaction/fencing-tokens.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { CoordFunction } from './coord-function.ts';
+import { required } from './lease-functions.ts';
+import { nameArgument } from './name-argument.ts';
 import { isGrantedNow, staleToken } from './stale-tokens.ts';
 
 export const FENCE_FUNCTION: CoordFunction = {
   symbol: 'fence',
   // It is not STRICT, because a NULL token would then skip the check.
   declaration: 'fence(name text, token bigint) RETURNS boolean',
-  *run(ctx, [lock, token]) {
-    if (typeof lock !== 'string' || typeof token !== 'bigint') {
-      throw new SqlError(
-        SQLSTATE.NULL_VALUE_NOT_ALLOWED,
-        `the ${lock === null ? 'lock name' : 'fencing token'} must not be null`,
-        { hint: 'Pass the name of a lock, and the token that coord.lock returned for it.' },
-      );
-    }
+  *run(ctx, args) {
+    const lock = nameArgument(args[0], 'lock name', FENCED_BY_BYTES_MAX);
+    const token = required(args[1], 'fencing token') as bigint;
     const block = ctx.ensureBlock();
     if (block.asOf !== undefined) {
       throw new SqlError(
