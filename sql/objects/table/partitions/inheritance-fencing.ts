@@ -48,7 +48,7 @@ export function* requireTokenToDetach(
 ): Steps<void> {
   if (fencedBy(parent) === undefined) return;
   for (const table of yield* subtreeOf(editor, childId)) {
-    // The same statement may have reset the child's parameter.
+    // The parent's lock counts, because this statement may have reset the child's parameter.
     yield* requireTokenUnlessEmpty(editor, { ...table, parameters: parent.parameters });
   }
 }
