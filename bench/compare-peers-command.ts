@@ -19,7 +19,7 @@ import { INTROSPECTION_GROUP } from './targets/introspection-targets.ts';
 import { REPORT_INTERFERENCE_GROUP } from './targets/report-interference-targets.ts';
 import { LOADING_GROUP } from './targets/loading-targets.ts';
 import { PGBENCH_GROUP } from './targets/pgbench-targets.ts';
-import { formatBenchmarkTargets } from './targets/report.ts';
+import { formatBenchmarkTargets, formatDetails } from './targets/report.ts';
 import { Resources } from './targets/resources.ts';
 import { isNamed, runGroups } from './targets/run-groups.ts';
 import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
@@ -29,8 +29,9 @@ import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
 
-/** Groups that do not use etcd need no port for it. */
-type GroupFlags = Omit<PeersFlags, 'etcd-port'> & Partial<Pick<PeersFlags, 'etcd-port'>>;
+/** Groups that do not use etcd or PostgreSQL need no port for it. */
+type PeerPort = 'etcd-port' | 'postgres-port';
+type GroupFlags = Omit<PeersFlags, PeerPort> & Partial<Pick<PeersFlags, PeerPort>>;
 
 const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
@@ -86,7 +87,7 @@ export async function runAndReport(
     only: names,
     print,
   });
-  process.stdout.write(`\n${formatBenchmarkTargets(targets)}`);
+  process.stdout.write(`${formatDetails(targets)}\n${formatBenchmarkTargets(targets)}`);
   for (const violation of violations) print(`VIOLATED: ${violation}`);
   if (out !== undefined) writeResult(out, { date, command, chosen, targets, violations });
   return violations.length === 0 ? 0 : 1;
@@ -123,7 +124,7 @@ function portsOf(chosen: GroupFlags): ConstructorParameters<typeof Resources>[0]
     sql: chosen['sql-port'],
     http: chosen['http-port'],
     peer: chosen['peer-port'],
-    postgres: chosen['postgres-port'],
+    postgres: chosen['postgres-port'] ?? 0,
     etcd: chosen['etcd-port'] ?? 0,
   };
 }

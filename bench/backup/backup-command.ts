@@ -4,7 +4,7 @@
  */
 import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { runAndReport } from '../compare-peers-command.ts';
-import { joined } from './backup-jobs.ts';
+import { joined } from '../targets/benchmark-target.ts';
 import { failureTargets } from './failure-targets.ts';
 import { memoryTargets } from './memory-targets.ts';
 import { speedTargets } from './speed-targets.ts';

@@ -1,18 +1,14 @@
-/** Helpers for starting and observing backup jobs, and for targets that are absolute limits. */
+/** Helpers for starting and observing backup jobs. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/errors.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import { PGBENCH_INVARIANTS } from '../peers/pgbench.ts';
-import type { BenchmarkTarget, Cell, Group } from '../targets/benchmark-target.ts';
 import type { Field, Session } from '../workload.ts';
 
 export const TPCB = ['-M', 'prepared'];
 export const POLL_MS = 25;
 const WAIT_MAX_MS = 1_800_000;
-
-/** Cells and targets that become part of a group. */
-export type Part = Pick<Group, 'cells' | 'targets'>;
 
 /** Times are in Unix milliseconds, and 0 if the job has none yet. */
 export interface Job {
@@ -78,30 +74,4 @@ export async function checkPgbench(session: Session, scale: number): Promise<str
       violations.push(`after a restore, the check "${says}" failed`);
   }
   return violations;
-}
-
-/** Returns a target whose cell must stay at or below `limit`. The limit is a second cell with a constant value. */
-export function limitedTo(
-  limit: number,
-  target: Pick<BenchmarkTarget, 'name' | 'title' | 'unit' | 'missing'>,
-  cell: Omit<Cell, 'name'>,
-): Part {
-  const { name } = target;
-  const theirs = `${name}, limit`;
-  const measure: Cell['measure'] = () =>
-    Promise.resolve({ value: limit, failed: 0, violations: [] });
-  return {
-    cells: [
-      { ...cell, name },
-      { ...cell, name: theirs, measure },
-    ],
-    targets: [{ ...target, peer: 'the limit', ours: name, theirs, limits: { bar: 1, aim: 0.5 } }],
-  };
-}
-
-export function joined(...parts: readonly Part[]): Part {
-  return {
-    cells: parts.flatMap(({ cells }) => cells),
-    targets: parts.flatMap(({ targets }) => targets),
-  };
 }

@@ -8,20 +8,18 @@ import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import { runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
-import type { Sample } from '../targets/benchmark-target.ts';
+import type { Part, Sample } from '../targets/benchmark-target.ts';
+import { joined, limitedTo } from '../targets/benchmark-target.ts';
 import type { Resources } from '../targets/resources.ts';
 import type { Session } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import { BackupCluster } from './backup-cluster.ts';
-import type { Part } from './backup-jobs.ts';
 import {
   POLL_MS,
   TPCB,
   catchUp,
   checkPgbench,
   jobOf,
-  joined,
-  limitedTo,
   run,
   startContinuous,
   waitFor,

@@ -11,11 +11,11 @@ import { withSession } from '../driver/measure.ts';
 import { anonymousBytesOf } from '../driver/observe.ts';
 import type { Minio } from '../peers/minio.ts';
 import { startMinio, whyNoMinio } from '../peers/minio.ts';
-import type { Sample } from '../targets/benchmark-target.ts';
+import type { Part, Sample } from '../targets/benchmark-target.ts';
+import { joined, limitedTo } from '../targets/benchmark-target.ts';
 import type { Resources } from '../targets/resources.ts';
 import type { Session } from '../workload.ts';
-import type { Part } from './backup-jobs.ts';
-import { catchUp, joined, limitedTo, run, startContinuous } from './backup-jobs.ts';
+import { catchUp, run, startContinuous } from './backup-jobs.ts';
 
 const MIB = 1 << 20;
 const SAMPLE_MS = 50;

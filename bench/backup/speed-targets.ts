@@ -11,10 +11,9 @@ import type { Endpoint, Target } from '../driver/target.ts';
 import { loadPgbench, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import { NO_SEQSCAN, whyNoPostgres } from '../peers/postgres.ts';
 import { findProgram, runProgram, temporaryDirectory } from '../peers/programs.ts';
-import type { BenchmarkTarget, Cell, CellRun, Sample } from '../targets/benchmark-target.ts';
+import type { BenchmarkTarget, Cell, CellRun, Part, Sample } from '../targets/benchmark-target.ts';
 import type { Resources } from '../targets/resources.ts';
 import { BackupCluster } from './backup-cluster.ts';
-import type { Part } from './backup-jobs.ts';
 import { TPCB, checkPgbench, jobOf, run, startContinuous } from './backup-jobs.ts';
 
 /** In a window of this length, the restorable point must advance, or the backup was not doing its work. */

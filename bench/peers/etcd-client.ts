@@ -1,30 +1,53 @@
 /**
- * A minimal client for etcd's key-value service (gRPC over HTTP/2). It encodes the three measured calls by hand. Many
- * callers share one HTTP/2 connection, as in etcd's own client library. A full gRPC library for JavaScript needs
- * several times more CPU per call, which would penalize etcd on a shared machine.
+ * A minimal client for etcd's API (gRPC over HTTP/2). It encodes the measured calls by hand. Many callers share one
+ * HTTP/2 connection, as in etcd's own client library. A full gRPC library for JavaScript needs several times more CPU
+ * per call, which would hide the differences between servers on a shared machine.
  *
- * TLS, authentication, watches, leases and failover are not supported.
+ * TLS, authentication and failover are not supported.
  */
 import http2 from 'node:http2';
 import { SqlFailure } from '../workload.ts';
-import { encodeProto, fieldsOf } from './protobuf.ts';
-import type { ProtoValue } from './protobuf.ts';
+import { WatchStream } from './etcd-watch.ts';
+import type { OnMessage } from './grpc-frames.ts';
+import { HEAD_BYTES, framed, messageSplitter } from './grpc-frames.ts';
+import { bytesOf, encodeProto, fieldsOf, idOf, numberOf } from './protobuf.ts';
 
-const HEAD_BYTES = 5;
-/** The HTTP/2 flow control window. It is larger than any response here, so flow control never blocks etcd. */
+/** The HTTP/2 flow control window. It is larger than any response here, so flow control never blocks the server. */
 const WINDOW_BYTES = 16 << 20;
 
-/* The field numbers from etcd's rpc.proto that this client uses. */
-const PUT = { key: 1, value: 2 } as const;
-const RANGE = { key: 1 } as const;
+const KV = '/etcdserverpb.KV';
+const LEASE = '/etcdserverpb.Lease';
+const LOCK = '/v3lockpb.Lock';
+
+/* The field numbers and enum values from etcd's rpc.proto and v3lock.proto that this client uses. */
+const RESPONSE_HEADER = 1;
+const HEADER = { memberId: 2, revision: 3 } as const;
+const PUT = { key: 1, value: 2, lease: 3 } as const;
+const RANGE = { key: 1, end: 2, limit: 3, order: 5, target: 6, maxCreateRevision: 13 } as const;
+const SORT = { ascending: 1, descending: 2, byCreation: 2 } as const;
 const RANGE_RESPONSE_KVS = 2;
-const KEY_VALUE_VALUE = 5;
+const KEY_VALUE = { key: 1, value: 5 } as const;
+const DELETE_KEY = 1;
 const TXN = { compare: 1, success: 2 } as const;
-const COMPARE = { result: 1, target: 2, key: 3, version: 4 } as const;
+const COMPARE = { result: 1, target: 2, key: 3, version: 4, createRevision: 5 } as const;
 const COMPARE_GREATER = 1;
+const COMPARE_CREATION = 1;
 const OPERATION_PUT = 2;
 const OPERATION_RANGE = 1;
-const TXN_RESPONSE_SUCCEEDED = 2;
+const TXN_RESPONSE = { succeeded: 2, responses: 3 } as const;
+const GRANT_TTL = 1;
+const LEASE_ID = 1;
+const LEASE_RESPONSE = { id: 2, ttl: 3 } as const;
+const LOCK_REQUEST = { name: 1, lease: 2 } as const;
+const LOCK_RESPONSE_KEY = 2;
+const UNLOCK_KEY = 1;
+const STATUS_LEADER = 4;
+
+/** The key that a call found, if any, and the revision of the response. */
+export interface KeyAtRevision {
+  readonly key: Buffer | undefined;
+  readonly revision: number;
+}
 
 export class EtcdClient {
   readonly #session: http2.ClientHttp2Session;
@@ -48,17 +71,21 @@ export class EtcdClient {
     });
   }
 
-  async put(key: string, value: string): Promise<void> {
-    await this.#call('Put', putRequest(key, value));
+  /** Returns the revision of the write. */
+  async put(key: string, value: string, lease?: bigint): Promise<number> {
+    return revisionOf(await this.#call(`${KV}/Put`, putRequest(key, value, lease)));
   }
 
   /** Reads a key linearizably. Returns undefined if the key does not exist. */
   async get(key: string): Promise<string | undefined> {
-    const reply = await this.#call('Range', encodeProto([[RANGE.key, Buffer.from(key)]]));
-    const [pair] = fieldsOf(reply, RANGE_RESPONSE_KVS).map(bufferOf);
-    if (pair === undefined) return undefined;
-    const [value] = fieldsOf(pair, KEY_VALUE_VALUE).map(bufferOf);
-    return (value ?? Buffer.alloc(0)).toString();
+    const reply = await this.#call(`${KV}/Range`, encodeProto([[RANGE.key, Buffer.from(key)]]));
+    const pair = bytesOf(reply, RANGE_RESPONSE_KVS);
+    return pair === undefined ? undefined : (bytesOf(pair, KEY_VALUE.value)?.toString() ?? '');
+  }
+
+  /** Returns the revision of the deletion. */
+  async delete(key: Buffer): Promise<number> {
+    return revisionOf(await this.#call(`${KV}/DeleteRange`, encodeProto([[DELETE_KEY, key]])));
   }
 
   /** Reads and overwrites an existing key in one transaction. Returns false if the key does not exist. */
@@ -71,64 +98,187 @@ export class EtcdClient {
     ]);
     const read = encodeProto([[OPERATION_RANGE, encodeProto([[RANGE.key, Buffer.from(key)]])]]);
     const write = encodeProto([[OPERATION_PUT, putRequest(key, value)]]);
-    const request = encodeProto([
-      [TXN.compare, compare],
-      [TXN.success, read],
-      [TXN.success, write],
+    return numberOf(await this.#txn(compare, read, write), TXN_RESPONSE.succeeded) === 1;
+  }
+
+  /** Creates the key `directory/name`, and returns the directory's oldest key from the same transaction. */
+  async enqueue(directory: string, name: string, lease: bigint): Promise<KeyAtRevision> {
+    const key = `${directory}/${name}`;
+    const isAbsent = encodeProto([
+      [COMPARE.target, COMPARE_CREATION],
+      [COMPARE.key, Buffer.from(key)],
+      [COMPARE.createRevision, 0n],
     ]);
-    const reply = await this.#call('Txn', request);
-    return fieldsOf(reply, TXN_RESPONSE_SUCCEEDED)[0] === 1;
+    const write = encodeProto([[OPERATION_PUT, putRequest(key, '', lease)]]);
+    const read = encodeProto([[OPERATION_RANGE, byCreation(directory, SORT.ascending, 0)]]);
+    const reply = await this.#txn(isAbsent, write, read);
+    const [, response] = fieldsOf(reply, TXN_RESPONSE.responses);
+    if (typeof response !== 'object') throw failure(`the key ${key} already exists`);
+    return { key: firstKeyOf(bytesOf(response, OPERATION_RANGE)), revision: revisionOf(reply) };
+  }
+
+  /** Returns the newest key of the directory that was created before `revision`. */
+  async predecessor(directory: string, revision: number): Promise<KeyAtRevision> {
+    const request = byCreation(directory, SORT.descending, revision - 1);
+    const reply = await this.#call(`${KV}/Range`, request);
+    return { key: firstKeyOf(reply), revision: revisionOf(reply) };
+  }
+
+  /** Returns the id of a new lease. Rejects if the server grants a different TTL. */
+  async grantLease(ttlSeconds: number): Promise<bigint> {
+    const reply = await this.#call(`${LEASE}/LeaseGrant`, encodeProto([[GRANT_TTL, ttlSeconds]]));
+    const granted = numberOf(reply, LEASE_RESPONSE.ttl);
+    if (granted !== ttlSeconds)
+      throw failure(`got a TTL of ${granted} s instead of ${ttlSeconds} s`);
+    return idOf(reply, LEASE_RESPONSE.id);
+  }
+
+  /** Renews a lease once, on a stream of its own. Rejects if the lease has ended. */
+  renewLease(id: bigint): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stream = this.#stream(`${LEASE}/LeaseKeepAlive`, reject, (bytes, start, end) => {
+        if (numberOf(bytes.subarray(start, end), LEASE_RESPONSE.ttl) > 0) resolve();
+        else reject(failure(`lease ${id} ended before its renewal`));
+        stream.end();
+      });
+      stream.write(framed(encodeProto([[LEASE_ID, id]])));
+    });
+  }
+
+  async revokeLease(id: bigint): Promise<void> {
+    await this.#call(`${LEASE}/LeaseRevoke`, encodeProto([[LEASE_ID, id]]));
+  }
+
+  /** Waits for a lock of the Lock service, and returns the key for `unlock`. */
+  async lock(name: string, lease: bigint): Promise<{ key: Buffer; revision: number }> {
+    const request = encodeProto([
+      [LOCK_REQUEST.name, Buffer.from(name)],
+      [LOCK_REQUEST.lease, lease],
+    ]);
+    const reply = await this.#call(`${LOCK}/Lock`, request);
+    const key = bytesOf(reply, LOCK_RESPONSE_KEY);
+    if (key === undefined) throw failure(`the lock ${name} was granted without a key`);
+    return { key, revision: revisionOf(reply) };
+  }
+
+  /** Returns the revision of the release. */
+  async unlock(key: Buffer): Promise<number> {
+    return revisionOf(await this.#call(`${LOCK}/Unlock`, encodeProto([[UNLOCK_KEY, key]])));
+  }
+
+  /** Returns whether the connected member considers itself the leader. */
+  async isLeader(): Promise<boolean> {
+    const reply = await this.#call('/etcdserverpb.Maintenance/Status', Buffer.alloc(0));
+    return idOf(reply, STATUS_LEADER) === idOf(bytesOf(reply, RESPONSE_HEADER), HEADER.memberId);
+  }
+
+  /** Opens a stream for watches. `onEnd` is called when it fails or the client is closed. */
+  openWatchStream(onEnd: (error: Error) => void): WatchStream {
+    const watches = new WatchStream((message) => void stream.write(framed(message)));
+    const stream = this.#stream('/etcdserverpb.Watch/Watch', onEnd, watches.receive.bind(watches));
+    return watches;
   }
 
   close(): void {
     this.#session.destroy();
   }
 
-  #call(method: string, message: Buffer): Promise<Buffer> {
+  #txn(compare: Buffer, first: Buffer, second: Buffer): Promise<Buffer> {
+    const request = encodeProto([
+      [TXN.compare, compare],
+      [TXN.success, first],
+      [TXN.success, second],
+    ]);
+    return this.#call(`${KV}/Txn`, request);
+  }
+
+  #call(path: string, message: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      const stream = this.#session.request({
-        ':method': 'POST',
-        ':path': `/etcdserverpb.KV/${method}`,
-        'content-type': 'application/grpc',
-        te: 'trailers',
-      });
-      const fail = (why: string): void => reject(new SqlFailure('08006', `etcd: ${why}`));
       const chunks: Buffer[] = [];
-      let status: string | undefined;
-      let said = '';
-      const note = (headers: http2.IncomingHttpHeaders): void => {
-        if (headers['grpc-status'] !== undefined) status = String(headers['grpc-status']);
-        if (headers['grpc-message'] !== undefined) said = String(headers['grpc-message']);
-      };
-      stream.on('response', note);
-      stream.on('trailers', note);
-      stream.on('data', (chunk: Buffer) => chunks.push(chunk));
-      stream.once('error', (error: Error) => fail(error.message));
-      stream.once('close', () => {
-        if (status !== '0') fail(status === undefined ? 'no answer' : `${said} (${status})`);
-        else resolve(unframed(chunks));
+      const stream = this.#request(path, (error) => {
+        if (error === undefined) resolve(unframed(chunks));
+        else reject(error);
       });
+      stream.on('data', (chunk: Buffer) => chunks.push(chunk));
       stream.end(framed(message));
     });
   }
+
+  #stream(
+    path: string,
+    onEnd: (error: Error) => void,
+    onMessage: OnMessage,
+  ): http2.ClientHttp2Stream {
+    const stream = this.#request(path, (error) => onEnd(error ?? failure(`${path} has ended`)));
+    const split = messageSplitter(onMessage);
+    stream.on('data', (chunk: Buffer) => {
+      try {
+        split(chunk);
+      } catch (error) {
+        onEnd(error as Error);
+      }
+    });
+    // The stream closes, and reports the server's status, only after both sides have ended it.
+    stream.once('end', () => stream.end());
+    return stream;
+  }
+
+  #request(path: string, onEnd: (error?: SqlFailure) => void): http2.ClientHttp2Stream {
+    if (this.#session.destroyed || this.#session.closed) throw failure('the connection is closed');
+    const stream = this.#session.request({
+      ':method': 'POST',
+      ':path': path,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+    });
+    let status: string | undefined;
+    let said = '';
+    const note = (headers: http2.IncomingHttpHeaders): void => {
+      if (headers['grpc-status'] !== undefined) status = String(headers['grpc-status']);
+      if (headers['grpc-message'] !== undefined) said = String(headers['grpc-message']);
+    };
+    stream.on('response', note);
+    stream.on('trailers', note);
+    stream.on('error', (error: Error) => onEnd(failure(error.message)));
+    stream.once('close', () => {
+      if (status === '0') onEnd();
+      else onEnd(failure(status === undefined ? 'no answer' : `${said} (${status})`));
+    });
+    return stream;
+  }
 }
 
-function putRequest(key: string, value: string): Buffer {
+function failure(why: string): SqlFailure {
+  return new SqlFailure('08006', `etcd: ${why}`);
+}
+
+function putRequest(key: string, value: string, lease?: bigint): Buffer {
   return encodeProto([
     [PUT.key, Buffer.from(key)],
     [PUT.value, Buffer.from(value)],
+    [PUT.lease, lease ?? 0],
   ]);
 }
 
-function bufferOf(value: ProtoValue): Buffer {
-  if (typeof value === 'number') throw new RangeError('etcd sent an unexpected response');
-  return value;
+/** Returns a request for the oldest or newest key of a directory. A `maxCreateRevision` of 0 sets no limit. */
+function byCreation(directory: string, order: number, maxCreateRevision: number): Buffer {
+  return encodeProto([
+    [RANGE.key, Buffer.from(`${directory}/`)],
+    // '0' is the character after '/'.
+    [RANGE.end, Buffer.from(`${directory}0`)],
+    [RANGE.limit, 1],
+    [RANGE.order, order],
+    [RANGE.target, SORT.byCreation],
+    [RANGE.maxCreateRevision, maxCreateRevision],
+  ]);
 }
 
-function framed(message: Buffer): Buffer {
-  const head = Buffer.alloc(HEAD_BYTES);
-  head.writeUInt32BE(message.length, 1);
-  return Buffer.concat([head, message]);
+function firstKeyOf(rangeResponse: Buffer | undefined): Buffer | undefined {
+  return bytesOf(bytesOf(rangeResponse, RANGE_RESPONSE_KVS), KEY_VALUE.key);
+}
+
+function revisionOf(response: Buffer): number {
+  return numberOf(bytesOf(response, RESPONSE_HEADER), HEADER.revision);
 }
 
 function unframed(chunks: readonly Buffer[]): Buffer {

@@ -19,11 +19,19 @@ const QUOTA_BYTES = 8 * 1024 ** 3;
 
 export class Etcd {
   readonly target: Target;
+  /** The client URL of each member. */
+  readonly urls: readonly string[];
   readonly #removeData: () => void;
   readonly #servers: readonly Server[];
   readonly #clients: Promise<EtcdClient>[] = [];
 
-  constructor(servers: readonly Server[], leaderUrl: string, removeData: () => void) {
+  constructor(
+    servers: readonly Server[],
+    urls: readonly string[],
+    leaderUrl: string,
+    removeData: () => void,
+  ) {
+    this.urls = urls;
     this.#servers = servers;
     this.#removeData = removeData;
     this.target = {
@@ -42,6 +50,10 @@ export class Etcd {
         ),
       sampleRss: () => servers.map(({ pid }) => treeRssBytes(pid)),
     };
+  }
+
+  get pids(): readonly number[] {
+    return this.#servers.map(({ pid }) => pid);
   }
 
   /** Returns the connection for a session. Connections are assigned round-robin and opened on first use. */
@@ -114,11 +126,8 @@ export async function startEtcd(port: number): Promise<Etcd> {
     return new Server(file, [...args, '--log-level', 'warn'], { log: `${data}.log` });
   });
   try {
-    const leader = await findLeader(
-      members.map(({ clientUrl }) => clientUrl),
-      servers,
-    );
-    return new Etcd(servers, leader, remove);
+    const urls = members.map(({ clientUrl }) => clientUrl);
+    return new Etcd(servers, urls, await findLeader(urls, servers), remove);
   } catch (error) {
     await Promise.all(servers.map((server) => server.stop()));
     remove();

@@ -14,6 +14,8 @@ export interface Sample {
   readonly failed: number;
   /** Violations found by the data check after the run. */
   readonly violations: readonly string[];
+  /** Further figures that explain the value, by their column headings. */
+  readonly details?: Readonly<Record<string, number>>;
 }
 
 export interface CellRun {
@@ -27,17 +29,19 @@ export interface Cell {
   readonly name: string;
   /** The cells of one phase finish all their repetitions before a higher phase starts. The default is 0. */
   readonly phase?: number;
+  /** If true, the cell runs only in the first repetition. */
+  readonly isMeasuredOnce?: boolean;
   /** Takes one sample. Any missing data is loaded first, outside the measurement window. */
   readonly measure: (resources: Resources, run: CellRun) => Promise<Sample>;
 }
 
 /**
- * The required ratio (`bar`) and the stretch goal (`aim`). They are lower bounds for throughput and upper bounds for
- * latency.
+ * The required ratio (`bar`) and the stretch goal (`aim`), if any. They are lower bounds for throughput and upper
+ * bounds for latency.
  */
 export interface Limits {
   readonly bar: number;
-  readonly aim: number;
+  readonly aim?: number;
 }
 
 export interface BenchmarkTarget {
@@ -89,6 +93,8 @@ export interface CellResult {
   readonly median: number;
   readonly samples: readonly number[];
   readonly failed: number;
+  /** The details of each sample that has any. */
+  readonly details?: readonly Readonly<Record<string, number>>[];
 }
 
 export type Verdict = 'aim' | 'bar' | 'missed' | 'compared' | 'not measured';
@@ -101,6 +107,35 @@ export function verdictOf(
   if (limits === undefined) return 'compared';
   const reaches = (limit: number): boolean =>
     unit === 'per second' ? ratio >= limit : ratio <= limit;
-  if (reaches(limits.aim)) return 'aim';
+  if (limits.aim !== undefined && reaches(limits.aim)) return 'aim';
   return reaches(limits.bar) ? 'bar' : 'missed';
+}
+
+/** Cells and targets that become part of a group. */
+export type Part = Pick<Group, 'cells' | 'targets'>;
+
+/** Returns a target whose cell must stay at or below `limit`. The limit is a second cell with a constant value. */
+export function limitedTo(
+  limit: number,
+  target: Pick<BenchmarkTarget, 'name' | 'title' | 'unit' | 'missing'> & { limits?: Limits },
+  cell: Omit<Cell, 'name'>,
+): Part {
+  const { name, limits = { bar: 1, aim: 0.5 } } = target;
+  const theirs = `${name}, limit`;
+  const measure: Cell['measure'] = () =>
+    Promise.resolve({ value: limit, failed: 0, violations: [] });
+  return {
+    cells: [
+      { ...cell, name },
+      { ...cell, name: theirs, measure },
+    ],
+    targets: [{ ...target, peer: 'the limit', ours: name, theirs, limits }],
+  };
+}
+
+export function joined(...parts: readonly Part[]): Part {
+  return {
+    cells: parts.flatMap(({ cells }) => cells),
+    targets: parts.flatMap(({ targets }) => targets),
+  };
 }

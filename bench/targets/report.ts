@@ -1,4 +1,5 @@
-/** Formats the results of the benchmark targets as a Markdown table. */
+/** Formats the results of the benchmark targets as Markdown tables. */
+import { spreadOf } from '../statistics.ts';
 import type { BenchmarkTargetResult, CellResult, Verdict } from './benchmark-target.ts';
 
 const VERDICT_LABELS: Readonly<Record<Verdict, string>> = {
@@ -45,16 +46,39 @@ export function formatBenchmarkTargets(targets: readonly BenchmarkTargetResult[]
 function limitsOf({ limits, unit }: BenchmarkTargetResult): [string, string] {
   if (limits === undefined) return ['-', '-'];
   const { bar, aim } = limits;
-  return [unit === 'per second' ? String(bar) : `at most ${bar}`, String(aim)];
+  return [unit === 'per second' ? String(bar) : `at most ${bar}`, String(aim ?? '-')];
 }
 
 function sideOf(side: CellResult | undefined, unit: BenchmarkTargetResult['unit']): string {
   if (side === undefined) return '-';
   const { median, samples, failed } = side;
-  const spread = ((Math.max(...samples) - Math.min(...samples)) / median) * 50;
-  const figure = median.toFixed(0) + UNIT_SUFFIXES[unit];
-  const measured = samples.length === 1 ? figure : `${figure} ± ${spread.toFixed(0)} %`;
+  const measured = withSpread(median.toFixed(0) + UNIT_SUFFIXES[unit], samples);
   return failed === 0 ? measured : `${measured}, ${failed} failed`;
+}
+
+/** Appends half the range of the samples, as a percentage of their median. */
+function withSpread(figure: string, samples: readonly number[]): string {
+  const { count, median, min, max } = spreadOf(samples);
+  return count === 1 ? figure : `${figure} ± ${(((max - min) / median) * 50).toFixed(0)} %`;
+}
+
+/** Returns the medians of the cells' details. Cells with the same headings share a table, after an empty line. */
+export function formatDetails(targets: readonly BenchmarkTargetResult[]): string {
+  const sides = targets.flatMap(({ ours, theirs }) => (ours && theirs ? [ours, theirs] : []));
+  const tables = new Map<string, string[][]>();
+  for (const [cell, details = []] of new Map(sides.map((side) => [side.cell, side.details]))) {
+    const headings = Object.keys(details[0] ?? {});
+    if (headings.length === 0) continue;
+    const figures = headings.map((heading) => {
+      const samples = details.map((each) => each[heading] ?? NaN);
+      const { median } = spreadOf(samples);
+      if (!Number.isFinite(median)) return '-';
+      return withSpread(median.toFixed(Math.abs(median) < 10 ? 1 : 0), samples);
+    });
+    const rows = tables.get(headings.join()) ?? [['measurement', ...headings]];
+    tables.set(headings.join(), [...rows, [cell, ...figures]]);
+  }
+  return [...tables.values()].map((rows) => `\n${aligned(rows)}`).join('');
 }
 
 export function aligned(rows: readonly (readonly string[])[]): string {

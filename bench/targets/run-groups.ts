@@ -91,7 +91,7 @@ async function runGroup(
       for (let repetition = 1; repetition <= options.repeat; repetition++) {
         for (const cell of phase) {
           const of = must(noted.get(cell.name));
-          if (of.failure === undefined)
+          if (of.failure === undefined && (repetition === 1 || cell.isMeasuredOnce !== true))
             await runCell(cell, of, resources, { ...options, repetition });
         }
       }
@@ -163,11 +163,17 @@ function resultOf(
   }
   const [left, right] = [cellResult(target.ours, ours), cellResult(target.theirs, theirs)];
   const ratio = left.median / right.median;
-  return { ...head, ours: left, theirs: right, ratio, verdict: verdictOf(target, ratio) };
+  const measured = { ...head, ours: left, theirs: right, ratio };
+  if (ours.samples.some(({ violations }) => violations.length > 0)) {
+    return { ...measured, verdict: 'missed', why: 'a data check failed' };
+  }
+  return { ...measured, verdict: verdictOf(target, ratio) };
 }
 
 function cellResult(cell: string, { samples }: CellSamples): CellResult {
   const values = samples.map(({ value }) => value);
   const failed = samples.reduce((sum, sample) => sum + sample.failed, 0);
-  return { cell, median: spreadOf(values).median, samples: values, failed };
+  const result = { cell, median: spreadOf(values).median, samples: values, failed };
+  const details = samples.map((sample) => sample.details).filter((each) => each !== undefined);
+  return details.length === 0 ? result : { ...result, details };
 }

@@ -70,6 +70,33 @@ const BACKUP_FLAGS = {
 
 export type BackupBenchFlags = FlagValues<typeof BACKUP_FLAGS>;
 
+const COORD_FLAGS = {
+  only: {
+    ...PEERS_FLAGS.only,
+    description:
+      'Parts to measure: `put`, `get`, `watch`, `fanout`, `lock`, `lease` or `sql`, or a single target.',
+  },
+  repeat: PEERS_FLAGS.repeat,
+  seconds: integer(
+    'Length of each measurement. Those without a target take half as long.',
+    2,
+    1,
+    3600,
+  ),
+  warmup: integer(
+    'Seconds of warm-up before the first repetition of each measurement.',
+    2,
+    0,
+    3600,
+  ),
+  out: RESULT_FILE,
+  ...portFlags(65_000),
+  'etcd-port': PEERS_FLAGS['etcd-port'],
+  'quorate-etcd-port': port("First port of the new cluster for etcd's API.", 17_580, 65_000),
+} as const satisfies Flags;
+
+export type CoordBenchFlags = FlagValues<typeof COORD_FLAGS>;
+
 const RUN_FLAGS = {
   clients: integer('Number of sessions, spread over the nodes.', 16, 1, 10_000),
   connections: integer(
@@ -314,6 +341,15 @@ export const BENCH: CommandDefinition = {
       flags: BACKUP_FLAGS,
       run: async ({ flags, args }) =>
         (await import('../../../bench/backup/backup-command.ts')).runBackupCommand(flags, args),
+    }),
+    command({
+      name: 'coord',
+      summary: 'Measure keys, watches, locks and leases beside etcd',
+      details: 'The exit code is 1 if a data check fails. A missed target is not an error.',
+      examples: ['bench coord --only watch,fanout --seconds 10'],
+      flags: COORD_FLAGS,
+      run: async ({ flags, args }) =>
+        (await import('../../../bench/coord/coord-command.ts')).runCoordCommand(flags, args),
     }),
     command({
       name: 'console',

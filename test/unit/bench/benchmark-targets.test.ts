@@ -17,7 +17,7 @@ import type {
 import { verdictOf } from '../../../bench/targets/benchmark-target.ts';
 import { ETCD_GROUP, SWITCH_GROUP } from '../../../bench/targets/driver-targets.ts';
 import { PGBENCH_GROUP } from '../../../bench/targets/pgbench-targets.ts';
-import { formatBenchmarkTargets } from '../../../bench/targets/report.ts';
+import { formatBenchmarkTargets, formatDetails } from '../../../bench/targets/report.ts';
 import { Resources } from '../../../bench/targets/resources.ts';
 import { runGroups } from '../../../bench/targets/run-groups.ts';
 import { SYSBENCH_GROUP } from '../../../bench/targets/sysbench-targets.ts';
@@ -95,6 +95,22 @@ describe('groups of benchmark cells', () => {
     expect(targets[0]?.verdict).toBe('aim');
     expect(targets[0]?.ours?.failed).toBe(3);
     expect(violations).toEqual(['the sums differ']);
+  });
+
+  it('miss a target whose data check failed, and report the details of each cell', async () => {
+    const measure: Cell['measure'] = (_resources, { repetition }) =>
+      Promise.resolve({
+        value: 9,
+        failed: 0,
+        violations: ['lost'],
+        details: { cpu: 10 * repetition },
+      });
+    const once = { ...cellOf({ runs: [], warmUps: [] }, 'b', [1]), isMeasuredOnce: true };
+    const cells = [{ name: 'a', measure }, once];
+    const check = () => Promise.resolve([]);
+    const { targets } = await run({ cells, targets: [targetOf('x', 'a', 'b')], check });
+    expect(targets[0]).toMatchObject({ ratio: 9, verdict: 'missed', theirs: { samples: [1] } });
+    expect(formatDetails(targets)).toContain('| a           | 20 ± 50 % |');
   });
 
   it('finish all repetitions of one phase before the next phase', async () => {

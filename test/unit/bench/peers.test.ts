@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { parsePgbench, shares, sumOutcomes } from '../../../bench/peers/pgbench.ts';
 import { findProgram, runProgram } from '../../../bench/peers/programs.ts';
-import { encodeProto, fieldsOf } from '../../../bench/peers/protobuf.ts';
+import { encodeProto, fieldsOf, idOf } from '../../../bench/peers/protobuf.ts';
 import { parseSysbench } from '../../../bench/peers/sysbench.ts';
 
 describe('the output of external tools', () => {
@@ -82,6 +82,12 @@ describe('protobuf', () => {
   it('encodes the bytes that the specification gives', () => {
     expect(encodeProto([[1, 150]]).toString('hex')).toBe('089601');
     expect(encodeProto([[2, Buffer.from('testing')]]).toString('hex')).toBe('120774657374696e67');
+  });
+
+  it('keeps 64-bit ids exact', () => {
+    const id = 2n ** 63n + 2n ** 53n + 1n;
+    expect(idOf(encodeProto([[4, id]]), 4)).toBe(id);
+    expect(encodeProto([[1, -1n]]).toString('hex')).toBe('08ffffffffffffffffff01');
   });
 
   it('skips fixed-width fields, and rejects truncated input', () => {

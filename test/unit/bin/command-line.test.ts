@@ -70,6 +70,7 @@ describe('command lines of earlier releases', () => {
       { clients: 2, set: ['a=b', 'c=d'], nodes: 3 },
       ['bank', '--cross', '5', '--trips=one'],
     ],
+    ['bench coord --only lock', 'bench coord', { only: 'lock', 'quorate-etcd-port': 17580 }],
     ['bench list', 'bench list', {}],
     ['bench compare a b', 'bench compare', {}, ['a', 'b']],
     ['bench pipeline --quick', 'bench pipeline', { quick: true, seconds: undefined, out: '.' }],

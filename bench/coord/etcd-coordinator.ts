@@ -1,0 +1,112 @@
+/** The measured operations through etcd's API. The same code runs against etcd and against Quorate's etcd port. */
+import { must } from '../../src/base/assert.ts';
+import { EtcdClient } from '../peers/etcd-client.ts';
+import type { WatchStream } from '../peers/etcd-watch.ts';
+import type {
+  Contender,
+  Coordinator,
+  Grant,
+  Lease,
+  OnFailure,
+  Watcher,
+  Write,
+} from './coordinator.ts';
+
+/** The clients of one member share this many connections, which suits etcd best (`peers/etcd.ts`). */
+const CONNECTIONS_PER_MEMBER = 4;
+
+export class EtcdCoordinator implements Coordinator {
+  protected readonly onFailure: OnFailure;
+  readonly #urls: readonly string[];
+  readonly #opened: Promise<EtcdClient>[] = [];
+  readonly #pools: { readonly clients: Promise<EtcdClient>[]; uses: number }[];
+
+  constructor(urls: readonly string[], onFailure: OnFailure) {
+    this.#urls = urls;
+    this.onFailure = onFailure;
+    this.#pools = urls.map(() => ({ clients: [], uses: 0 }));
+  }
+
+  /** Returns one of the shared connections to a member, in rotation. */
+  client(member: number): Promise<EtcdClient> {
+    const pool = must(this.#pools[member]);
+    return (pool.clients[pool.uses++ % CONNECTIONS_PER_MEMBER] ??= this.#connect(member));
+  }
+
+  async leaderOf(): Promise<number | undefined> {
+    for (const member of this.#urls.keys()) {
+      if (await (await this.client(member)).isLeader()) return member;
+    }
+    return undefined;
+  }
+
+  async writer(member: number): Promise<Write> {
+    const client = await this.client(member);
+    return (key, value) => client.put(key, value);
+  }
+
+  async watch(member: number, watchers: readonly Watcher[]): Promise<void> {
+    const stream = (await this.#connect(member)).openWatchStream(this.onFailure);
+    await Promise.all(watchers.map(({ key, onEvent }) => stream.watch(Buffer.from(key), onEvent)));
+  }
+
+  async contender(member: number, lockName: string, ttlSeconds: number): Promise<Contender> {
+    const client = await this.client(member);
+    const lease = await client.grantLease(ttlSeconds);
+    return {
+      lock: () => this.lock(client, lockName, lease),
+      revokeLease: () => client.revokeLease(lease),
+    };
+  }
+
+  async leasedKey(member: number, key: string, ttlSeconds: number): Promise<Lease> {
+    const client = await this.client(member);
+    const lease = await client.grantLease(ttlSeconds);
+    await client.put(key, '', lease);
+    return { renew: () => client.renewLease(lease) };
+  }
+
+  close(): void {
+    for (const opening of this.#opened) {
+      opening.then((client) => client.close()).catch(this.onFailure);
+    }
+  }
+
+  protected async lock(client: EtcdClient, name: string, lease: bigint): Promise<Grant> {
+    const { key, revision } = await client.lock(name, lease);
+    return { revision, unlock: () => client.unlock(key) };
+  }
+
+  #connect(member: number): Promise<EtcdClient> {
+    const opening = EtcdClient.connect(must(this.#urls[member]));
+    this.#opened.push(opening);
+    return opening;
+  }
+}
+
+/** Locks as etcd's client libraries do: it creates a key, and waits until all older keys of the lock are deleted. */
+export class RecipeCoordinator extends EtcdCoordinator {
+  readonly #streams = new Map<EtcdClient, WatchStream>();
+
+  protected override async lock(client: EtcdClient, name: string, lease: bigint): Promise<Grant> {
+    const key = Buffer.from(`${name}/${lease}`);
+    const unlock = (): Promise<number> => client.delete(key);
+    const oldest = await client.enqueue(name, String(lease), lease);
+    if (oldest.key?.equals(key) === true) return { revision: oldest.revision, unlock };
+    for (;;) {
+      const { key: ahead, revision } = await client.predecessor(name, oldest.revision);
+      if (ahead === undefined) return { revision, unlock };
+      await this.#untilDeleted(client, ahead, revision);
+    }
+  }
+
+  async #untilDeleted(client: EtcdClient, key: Buffer, revision: number): Promise<void> {
+    const stream = this.#streams.get(client) ?? client.openWatchStream(this.onFailure);
+    this.#streams.set(client, stream);
+    let onDelete: () => void;
+    const deleted = new Promise<void>((resolve) => (onDelete = resolve));
+    const id = await stream.watch(key, ({ isDelete }) => isDelete && onDelete(), revision);
+    await deleted;
+    stream.cancel(id);
+  }
+}

@@ -1,0 +1,120 @@
+/** The measured operations through Quorate's `coord` extension. Keys are rows of an ordinary table. */
+import { QuorateError } from '../../src/base/errors.ts';
+import type { DriverSession, Target } from '../driver/target.ts';
+import type { Field, Session, Statement } from '../workload.ts';
+import type { Contender, Coordinator, Lease, OnFailure, Watcher, Write } from './coordinator.ts';
+import { MEMBERS } from './coordinator.ts';
+
+export const SQL_SCHEMA = [
+  'CREATE EXTENSION IF NOT EXISTS coord',
+  `CREATE TABLE bench_keys (
+     key text PRIMARY KEY, value text, lease bigint REFERENCES coord.leases ON DELETE CASCADE)`,
+  'CREATE INDEX ON bench_keys (lease) WHERE lease IS NOT NULL',
+];
+
+const PUT = {
+  name: 'put',
+  text: 'INSERT INTO bench_keys VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
+};
+const PUT_LEASED = { name: 'put_leased', text: "INSERT INTO bench_keys VALUES ($1, '', $2)" };
+const REVISION = { name: 'revision', text: 'SELECT coord.revision()' };
+const WATCH = {
+  name: 'watch',
+  text: "SELECT revision, op, key->>'key', new->>'value' FROM coord.watch('bench_keys', after => $1)",
+};
+const GRANT = { name: 'grant', text: 'SELECT coord.grant_lease($1)' };
+const RENEW = { name: 'renew', text: 'SELECT coord.renew_lease($1)' };
+const REVOKE = { name: 'revoke', text: 'SELECT coord.revoke_lease($1)' };
+const LOCK = { name: 'lock', text: 'SELECT coord.lock($1, $2)' };
+const UNLOCK = { name: 'unlock', text: 'SELECT coord.unlock($1, $2)' };
+
+export class SqlCoordinator implements Coordinator {
+  readonly #target: Target;
+  readonly #onFailure: OnFailure;
+  readonly #opened: Promise<DriverSession>[] = [];
+
+  constructor(target: Target, onFailure: OnFailure) {
+    this.#target = target;
+    this.#onFailure = onFailure;
+  }
+
+  async leaderOf(data: 'keys' | 'locks'): Promise<number | undefined> {
+    const table = data === 'keys' ? 'bench_keys' : 'coord.locks';
+    const [ranges] = await (await this.#connect(0)).query(`SHOW RANGES FROM TABLE ${table}`);
+    const [, , , nodeId] = ranges?.rows[0] ?? [];
+    return Number(nodeId) > 0 ? Number(nodeId) - 1 : undefined;
+  }
+
+  async writer(member: number): Promise<Write> {
+    const session = await this.#connect(member);
+    return (key, value) => session.execute(PUT, [key, value]).then(() => undefined);
+  }
+
+  async watch(member: number, watchers: readonly Watcher[]): Promise<void> {
+    const session = await this.#connect(member);
+    poll(session, await valueOf(session, REVISION, []), watchers).catch(this.#onFailure);
+  }
+
+  async contender(member: number, lockName: string, ttlSeconds: number): Promise<Contender> {
+    const session = await this.#connect(member);
+    const lease = await valueOf(session, GRANT, [`${ttlSeconds} s`]);
+    return {
+      lock: async () => {
+        const token = await valueOf(session, LOCK, [lockName, lease]);
+        const unlock = async (): Promise<number> => {
+          await requireTrue(session, UNLOCK, [lockName, token]);
+          return Number(token) + 1;
+        };
+        return { revision: Number(token), unlock };
+      },
+      revokeLease: () => requireTrue(session, REVOKE, [lease]),
+    };
+  }
+
+  async leasedKey(member: number, key: string, ttlSeconds: number): Promise<Lease> {
+    const session = await this.#connect(member);
+    const lease = await valueOf(session, GRANT, [`${ttlSeconds} s`]);
+    await session.execute(PUT_LEASED, [key, lease]);
+    return { renew: () => requireTrue(session, RENEW, [lease]) };
+  }
+
+  close(): void {
+    for (const opening of this.#opened) {
+      opening.then((session) => session.close()).catch(this.#onFailure);
+    }
+  }
+
+  #connect(member: number): Promise<DriverSession> {
+    const opening = this.#target.connect(member, MEMBERS);
+    this.#opened.push(opening);
+    return opening;
+  }
+}
+
+/** Passes events to the watchers until the session is closed, and then rejects. */
+async function poll(session: Session, from: Field, watchers: readonly Watcher[]): Promise<never> {
+  for (let after = from; ;) {
+    const { rows } = await session.execute(WATCH, [after]);
+    for (const [revision = null, op, key, value] of rows) {
+      after = revision;
+      const bytes = Buffer.from(value ?? '');
+      const event = {
+        isDelete: op === 'delete',
+        revision: Number(revision),
+        bytes,
+        valueStart: 0,
+        valueEnd: bytes.length,
+      };
+      for (const watcher of watchers) if (watcher.key === key) watcher.onEvent(event);
+    }
+  }
+}
+
+async function valueOf(session: Session, statement: Statement, values: Field[]): Promise<Field> {
+  return (await session.execute(statement, values)).rows[0]?.[0] ?? null;
+}
+
+async function requireTrue(session: Session, statement: Statement, values: Field[]): Promise<void> {
+  if ((await valueOf(session, statement, values)) !== 't')
+    throw new QuorateError('bench', `"${statement.text}" did not return true`);
+}
