@@ -188,7 +188,15 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   ): MaybePromise<readonly (KvVersion | undefined)[]> {
     if (this.#deferred.needsFlush(table))
       return thenMaybe(this.#flush(table), () => this.getVersions(keys, table));
-    const values = this.writes.overlay(keys, (missing) => {
+    return this.#versionsOf(keys, table, this.writes);
+  }
+
+  #versionsOf(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    writes: WriteBuffer,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    const values = writes.overlay(keys, (missing) => {
       if (table !== undefined) this.reads.addTable(table.tableId);
       this.reads.addPoints(missing, undefined);
       return this.#readKeys(missing, table, true);
@@ -196,7 +204,8 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return thenMaybe(values, (found) =>
       keys.map((key, i) => {
         const value = found[i];
-        return value && (this.wrote(key) ? { value, ts: undefined } : decodeVersioned(value));
+        const isOwn = writes.get(key) !== undefined;
+        return value && (isOwn ? { value, ts: undefined } : decodeVersioned(value));
       }),
     );
   }
@@ -254,6 +263,8 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     const ports: ViewedTxn = {
       fetch: (keys, table, filter) =>
         thenMaybe(this.#flush(table), () => this.#fetch(keys, table, filter)),
+      versions: (keys, table, writes) =>
+        thenMaybe(this.#flush(table), () => this.#versionsOf(keys, table, writes())),
       scan: (...asked) => this.#scan(...asked),
     };
     return new TxnView(ports, this.writes);

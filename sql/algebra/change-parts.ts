@@ -87,13 +87,14 @@ function mapValues(
 
 function mapConflict(rule: ConflictRule | undefined, rewrite: Rewrite): ConflictRule | undefined {
   if (rule?.update === undefined) return rule;
-  const { set, where, excluded, policyChecks } = rule.update;
+  const { set, where, excluded, revision, policyChecks } = rule.update;
   return {
     ...rule,
     update: {
       set: mapSet(set, rewrite),
       where: where && rewrite(where),
       excluded,
+      revision,
       policyChecks: mapChecks(policyChecks, rewrite),
     },
   };
@@ -117,5 +118,6 @@ export function stepsOfChange(change: Change): readonly MergeStep[] {
 /** Returns the target table's columns, including `excluded`. The change itself supplies these to its expressions. */
 export function columnsOfChange(change: Change): readonly RelColumn[] {
   if (change.kind !== 'insert') return change.scan.columns;
-  return [...change.columns, change.keyColumn, ...(change.onConflict?.update?.excluded ?? [])];
+  const { excluded = [], revision } = change.onConflict?.update ?? {};
+  return [...change.columns, change.keyColumn, ...excluded, ...(revision ? [revision] : [])];
 }

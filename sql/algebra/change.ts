@@ -75,6 +75,8 @@ export interface ConflictRule {
         readonly set: readonly Assignment[];
         readonly where: Scalar | undefined;
         readonly excluded: readonly RelColumn[];
+        /** The `row_revision` of the existing row, if `set` or `where` uses it. */
+        readonly revision: RelColumn | undefined;
         /** Checks on the existing row and on the updated row. */
         readonly policyChecks: readonly PolicyCheck[];
       }

@@ -58,6 +58,8 @@ export interface ScanRel {
    * modification.
    */
   readonly keyColumn: RelColumn;
+  /** The hidden column `row_revision`, if the statement may name it. It is read only if it is used. */
+  readonly revisionColumn?: RelColumn | undefined;
   /**
    * The table's row security condition, over the scan's own columns. Rows that fail it are invisible, and no expression
    * that could leak them is evaluated on them.
@@ -338,7 +340,9 @@ export interface ChangeRel {
 export function outputColumns(rel: Rel): readonly RelColumn[] {
   switch (rel.kind) {
     case 'scan':
-      return [...rel.columns, rel.keyColumn];
+      return rel.revisionColumn === undefined
+        ? [...rel.columns, rel.keyColumn]
+        : [...rel.columns, rel.keyColumn, rel.revisionColumn];
     case 'values':
     case 'set operation':
     case 'shared':

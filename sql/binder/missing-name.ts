@@ -2,7 +2,7 @@
  * Builds errors for unresolved table and column names. Hints suggest what the user may have meant: a table that is out
  * of scope, a table's alias, or a column with a similar name.
  */
-import { SYSTEM_COLUMNS } from '../catalog/catalog-names.ts';
+import { ROW_REVISION, SYSTEM_COLUMNS } from '../catalog/catalog-names.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { BindContext } from './bind-context.ts';
@@ -19,6 +19,8 @@ export interface KnownTables {
 
 /** Maximum edit distance for a suggested name. */
 const EDITS_MAX = 3;
+const REVISION_HINT =
+  'Only queries and data-modifying statements can use row_revision, and only on permanent tables.';
 
 export function missingTable(
   ctx: BindContext,
@@ -58,7 +60,9 @@ export function missingColumn(
   }
   const shown = table === undefined ? `"${name}"` : `${table.alias}.${name}`;
   const hint =
-    hiddenHint(name, table === undefined ? hidden : []) ?? nearHint(name, table, visible);
+    hiddenHint(name, table === undefined ? hidden : []) ??
+    nearHint(name, table, visible) ??
+    (name === ROW_REVISION ? REVISION_HINT : undefined);
   const fields = hint === undefined ? {} : { hint };
   return ctx.error(SQLSTATE.UNDEFINED_COLUMN, `column ${shown} does not exist`, position, fields);
 }

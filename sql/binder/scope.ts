@@ -34,10 +34,17 @@ export interface ScopeColumn {
    * variable.
    */
   readonly value?: Scalar | undefined;
+  /** True for a hidden column that a name refers to only if the name has no other meaning. */
+  readonly isFallback?: boolean;
 }
 
 export function valueOf({ column, value }: ScopeColumn): Scalar {
   return value ?? columnScalar(column);
+}
+
+/** Returns whether the column has the name, and takes precedence over the name's other meanings. */
+export function isNamed(column: ScopeColumn, name: string): boolean {
+  return column.name === name && column.isFallback !== true;
 }
 
 export interface ScopeTable {
@@ -208,26 +215,45 @@ export class Scope {
   find(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {
     const { variables } = ctx;
     const variable = variables && variableColumn(ctx, variables, ref, () => this.#column(ctx, ref));
-    if (variable === undefined) return this.#column(ctx, ref);
+    if (variable === undefined) return this.#column(ctx, ref, true);
     if (ctx.notes !== undefined) noteParameter(ctx, ctx.notes, ref);
     return variable;
   }
 
-  #column(ctx: BindContext, ref: ColumnRef): ScopeColumn | undefined {
+  #column(ctx: BindContext, ref: ColumnRef, mayFallBack = false): ScopeColumn | undefined {
     const { parts, position } = ref;
     const name = parts.at(-1) ?? '';
     const found =
       parts.length === 1
         ? this.#unqualified(ctx, name, position)
         : this.#qualified(ctx, parts, position);
-    if (found !== undefined) {
-      this.#checkLateralReference(ctx, found, position);
-      ctx.uses(found.column);
-      ctx.notes?.column(ref, this.qualified(found));
-      return found;
-    }
+    if (found !== undefined) return this.#use(ctx, ref, found);
     if (parts.length > 1 || this.hasTable(name)) return undefined;
+    for (const { tables } of mayFallBack ? this.#levels() : []) {
+      const fallback = this.fallbackIn(ctx, tables, ref);
+      if (fallback !== undefined) return fallback;
+    }
     throw this.missingColumn(ctx, { name }, position);
+  }
+
+  /** Resolves a reference that has no other meaning to a fallback column of one of the tables. */
+  fallbackIn(
+    ctx: BindContext,
+    tables: readonly ScopeTable[],
+    ref: ColumnRef,
+  ): ScopeColumn | undefined {
+    const [found, other] = tables
+      .flatMap(({ hidden = [] }) => hidden)
+      .filter(({ name, isFallback }) => isFallback === true && name === ref.parts.at(-1));
+    if (other !== undefined) throw ambiguousColumn(other.name).at(ctx.text, ref.position);
+    return found && this.#use(ctx, ref, found);
+  }
+
+  #use(ctx: BindContext, ref: ColumnRef, found: ScopeColumn): ScopeColumn {
+    this.#checkLateralReference(ctx, found, ref.position);
+    ctx.uses(found.column);
+    ctx.notes?.column(ref, this.qualified(found));
+    return found;
   }
 
   missingColumn(
@@ -241,8 +267,8 @@ export class Scope {
   /** Rejects a LATERAL reference to the left side of a RIGHT or FULL join. */
   #checkLateralReference(ctx: BindContext, { column }: ScopeColumn, position: number): void {
     for (const { tables } of this.#levels()) {
-      const table = tables.find(({ isBarred, columns }) => {
-        return isBarred === true && columns.some((each) => each.column.id === column.id);
+      const table = tables.find(({ isBarred, columns, hidden = [] }) => {
+        return isBarred === true && [...columns, ...hidden].some((each) => each.column.id === column.id);
       });
       if (table === undefined) continue;
       throw ctx.error(
@@ -338,7 +364,7 @@ export class Scope {
     const table = this.table(ctx, parts.slice(0, -1), position, parts.join('.'));
     const found = table.columns.filter((column) => column.name === name);
     if (found.length > 1) throw ambiguousColumn(name).at(ctx.text, position);
-    return found[0] ?? table.hidden?.find((hidden) => hidden.name === name);
+    return found[0] ?? table.hidden?.find((hidden) => isNamed(hidden, name));
   }
 
   #unqualified(ctx: BindContext, name: string, position: number): ScopeColumn | undefined {
@@ -347,7 +373,7 @@ export class Scope {
     if (found[0] !== undefined) return found[0];
     const hidden = this.tables
       .flatMap((table) => table.hidden ?? [])
-      .filter((column) => column.name === name);
+      .filter((column) => isNamed(column, name));
     if (hidden.length > 1) throw ambiguousColumn(name).at(ctx.text, position);
     if (hidden[0] !== undefined || this.parent === undefined) return hidden[0];
     return this.parent.#unqualified(ctx, name, position);

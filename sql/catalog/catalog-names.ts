@@ -110,3 +110,6 @@ export const SYSTEM_COLUMNS: ReadonlySet<string> = new Set([
   'cmax',
   'ctid',
 ]);
+
+/** The hidden column with a row's commit timestamp. Unlike the system columns, its name is not reserved. */
+export const ROW_REVISION = 'row_revision';

@@ -14,6 +14,7 @@ import type {
 } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, isVolatile } from '../algebra/walk.ts';
 import { constant } from '../binder/expressions/coerce.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
@@ -336,7 +337,7 @@ function conditionsByColumn(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
 ): ReadonlyMap<ColumnId, Condition[]> {
-  const own = new Set([...scan.columns, scan.keyColumn].map((column) => column.id));
+  const own = outputIds(scan);
   const byColumn = new Map<ColumnId, Condition[]>();
   const add = (column: ColumnScalar, condition: Condition): void => {
     const list = byColumn.get(column.id);

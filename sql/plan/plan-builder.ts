@@ -63,6 +63,7 @@ import { oneTimeFilter } from './build/one-time-filter.ts';
 import { buildProjectSet } from './build/build-project-set.ts';
 import { buildInput, buildKeyed } from './build/build-keyed.ts';
 import { withAdaptiveCache } from './build/adaptive-cache.ts';
+import { buildRevisionScan, needsRevision } from './build/build-revision.ts';
 import type { ScanNode } from './build/build-scan.ts';
 import type { SharedPlan } from './build/build-shared.ts';
 import { buildRecursion, buildWorking } from './build/build-recursion.ts';
@@ -136,6 +137,8 @@ interface PlanSummary {
   keyed: number;
   /** Number of columns that the planner has generated. Their ids are negative. */
   made: number;
+  /** True if a scan reads `row_revision`, which needs a transaction. */
+  readsRevisions: boolean;
 }
 
 const SET_FRACTION = 0.5;
@@ -171,6 +174,7 @@ export class PlanBuilder {
       subplans: 0,
       keyed: 0,
       made: 0,
+      readsRevisions: false,
     },
   ) {
     this.#parts = parts;
@@ -296,6 +300,13 @@ export class PlanBuilder {
     needs: Needs,
     lock?: LockRel['targets'][number],
   ): PlanNode {
+    if (needsRevision(rel, conjuncts, needs)) {
+      this.found.readsRevisions = true;
+      return buildRevisionScan(rel, conjuncts, needs, {
+        makeEnv: (ids) => this.env(ids),
+        scanOf: (scan, conditions, wanted) => this.#scan(scan, conditions, wanted, lock),
+      });
+    }
     // Parts of the scan's row security guard that do not depend on the row are evaluated before anything is read.
     const { yes: oneTime, no: guard } = split(conjunctsOf(rel.guard), isOneTime);
     if (oneTime.length > 0) {

@@ -200,6 +200,7 @@ function* planQuery(
       isSingle &&
       read.every(({ tree }) => tree === undefined) &&
       subplans === 0 &&
+      !builder.found.readsRevisions &&
       !locks &&
       !isWaiting &&
       isPlain,

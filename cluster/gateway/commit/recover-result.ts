@@ -7,9 +7,10 @@
  * so it gives the same result on that snapshot. As a check, each row that it reads and writes must equal the version
  * that was committed.
  */
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { KvTxn, LockedRow, RowProgram } from '../../../src/base/kv/kv-client.ts';
+import type { KvTxn, KvVersion, LockedRow, RowProgram, TableFence } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { ProgramTxn, notInProgram } from '../../../src/base/kv/program-txn.ts';
 import { ClusterTxn } from '../cluster-txn.ts';
@@ -45,7 +46,15 @@ class RepeatedRun extends ProgramTxn implements KvTxn {
 
   getMany(keys: readonly Key[]): Promise<readonly (Uint8Array | undefined)[]> {
     for (const key of keys) this.#read.add(key);
-    return this.#valuesAt(keys, (this.#commitTs - 1) as Timestamp);
+    return this.#readAt(this.#commitTs - 1, (txn) => txn.getMany(keys, undefined));
+  }
+
+  override getVersions(
+    keys: readonly Key[],
+    table: TableFence,
+  ): Promise<readonly (KvVersion | undefined)[]> {
+    for (const key of keys) this.#read.add(key);
+    return this.#readAt(this.#commitTs - 1, (txn) => txn.getVersions(keys, table));
   }
 
   async lock(keys: readonly Key[]): Promise<LockedRow[]> {
@@ -64,7 +73,7 @@ class RepeatedRun extends ProgramTxn implements KvTxn {
   async #check(key: Key, value: Uint8Array | undefined): Promise<void> {
     // A hidden row id is generated in each run, so keys that were not read may differ.
     if (!this.#read.has(key)) return;
-    const [committed] = await this.#valuesAt([key], this.#commitTs);
+    const [committed] = await this.#readAt(this.#commitTs, (txn) => txn.getMany([key], undefined));
     const isSame =
       committed === undefined || value === undefined
         ? committed === value
@@ -72,15 +81,13 @@ class RepeatedRun extends ProgramTxn implements KvTxn {
     if (!isSame) notInProgram();
   }
 
-  async #valuesAt(
-    keys: readonly Key[],
-    asOf: Timestamp,
-  ): Promise<readonly (Uint8Array | undefined)[]> {
+  async #readAt<T>(ts: number, read: (txn: KvTxn) => MaybePromise<T>): Promise<T> {
+    const asOf = ts as Timestamp;
     // The statement has committed, so it can no longer be canceled.
     const { signal } = new AbortController();
     const txn = new ClusterTxn(this.#services, { txnMaxBytes: 0, signal, asOf });
     try {
-      return await txn.getMany(keys, undefined);
+      return await read(txn);
     } finally {
       txn.rollback();
     }

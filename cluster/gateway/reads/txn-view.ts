@@ -6,7 +6,7 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import type { KvCursor, KvReads, ScanOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
+import type { KvCursor, KvReads, KvVersion, ScanOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
 import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 
@@ -19,6 +19,11 @@ export interface ViewedTxn {
     table: TableFence | undefined,
     filter?: ReadFilter,
   ): MaybePromise<Found>;
+  versions(
+    keys: readonly Key[],
+    table: TableFence,
+    writes: () => WriteBuffer,
+  ): MaybePromise<readonly (KvVersion | undefined)[]>;
   scan(
     span: Span,
     table: TableFence | undefined,
@@ -52,6 +57,13 @@ export class TxnView implements KvReads {
     filter?: ReadFilter,
   ): MaybePromise<Found> {
     return this.#frozenWrites().overlay(keys, (missing) => this.#txn.fetch(missing, table, filter));
+  }
+
+  getVersions(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    return this.#txn.versions(keys, table, () => this.#frozenWrites());
   }
 
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {

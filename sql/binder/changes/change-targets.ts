@@ -40,6 +40,7 @@ import { insteadTarget } from './instead-targets.ts';
 import { routinesAmong } from '../../catalog/routines/called-routines.ts';
 import { TRANSITION_TABLE_PREFIX } from '../variables.ts';
 import { ctidColumns, rejectCtid } from '../ctid-column.ts';
+import { rejectRevision, revisionColumns } from '../revision-column.ts';
 
 export interface ChangeTarget extends Target {
   /** Name of the table or view that the statement targets. */
@@ -103,7 +104,7 @@ function tableTarget(
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
     for (const { volatility } of called) ctx.noteRoutineCall(volatility);
   }
-  const hidden = [...hiddenTargetColumns(ctx, target), ...ctidColumns(ctx, target.scan)];
+  const hidden = [...hiddenTargetColumns(ctx, target), ...ctidColumns(ctx, target.scan), ...revisionColumns(target.scan)];
   target.access.columns = [...target.columns, ...hidden];
   const tables = target.tables.map((each) => ({ ...each, hidden }));
   return {
@@ -165,6 +166,7 @@ function viewTarget(
   if (kind !== 'delete') {
     const checked = checks.map(({ condition }) => condition);
     rejectCtid(checked, base.scan, 'the check option of a view');
+    rejectRevision(checked, base.scan, 'the check option of a view');
   }
   // In an inheritance tree `tableoid` comes from the stored key, which the check of a new row cannot read.
   if (

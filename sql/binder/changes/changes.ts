@@ -34,6 +34,7 @@ import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { withSyntheticKeys } from './instead-targets.ts';
 import type { ViewCheck } from '../../algebra/change.ts';
 import { hasSubquery } from '../../algebra/walk.ts';
+import { returningWritten } from '../revision-column.ts';
 
 /** A bound RETURNING list. For each item that is a plain column reference, `sources` has that column. */
 export interface BoundReturning {
@@ -72,7 +73,7 @@ export function bindUpdate(
     viewChecks: writersChecks(target),
     policyChecks: planChecks(target),
     source: withQueries(statement.with, outer, lockedRows(target, { ...source, targets })),
-    returning: returning?.items,
+    returning: returningWritten(returning?.items, target.scan),
   };
   return { change, returning };
 }

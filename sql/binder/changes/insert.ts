@@ -48,6 +48,7 @@ import type { Work } from '../../../src/base/work.ts';
 import { samplesOf } from '../expressions/long-lists.ts';
 import { unevenRow } from '../queries/values.ts';
 import { rejectCtid } from '../ctid-column.ts';
+import { rejectRevision, returningWritten, usesRevision, withNullRevision } from '../revision-column.ts';
 
 /** Binds an INSERT. `around` is the scope of the enclosing WITH clause, if the statement is a CTE. */
 export function* bindInsert(
@@ -89,7 +90,7 @@ export function* bindInsert(
     viewChecks: writersChecks(target),
     policyChecks: planChecks(target),
     source: withQueries(statement.with, outer, rel),
-    returning: returning?.items,
+    returning: returningWritten(returning?.items, target.scan),
   };
   return { change, returning };
 }
@@ -339,25 +340,30 @@ function bindConflict(
     );
   }
   const excluded = bindChangeTarget(ctx, name, 'insert', { alias: 'excluded' });
+  // The proposed row has no revision, so an unqualified `row_revision` is that of the existing row.
+  const proposed = excluded.tables.map((table) => {
+    return { ...table, hidden: table.hidden?.filter(({ isFallback }) => isFallback !== true) };
+  });
   const scope = new Scope({
     parent: outer,
-    tables: [...target.tables, ...excluded.tables],
+    tables: [...target.tables, ...proposed],
     // Include the columns of `excluded`, so that an unqualified name is ambiguous, as it is in PostgreSQL.
     columns: [...target.columns, ...excluded.columns],
   });
   const binder = new ExpressionBinder(ctx, scope.in('ON CONFLICT DO UPDATE'));
-  const update = {
-    set: bindSet(ctx, binder, target, clause.set),
-    where: clause.where === undefined ? undefined : binder.condition(clause.where, 'WHERE'),
-    excluded: excluded.scan.columns,
-    policyChecks: [...checksOfViews(target.conditions, 'row in conflict'), ...planChecks(target)],
-  };
-  const scalars = [
-    update.where,
-    ...update.set.map(({ expr }) => expr),
-    ...update.policyChecks.map(({ condition }) => condition),
-  ];
-  for (const { scan } of [target, excluded]) rejectCtid(scalars, scan, 'ON CONFLICT DO UPDATE');
+  const set = bindSet(ctx, binder, target, clause.set).map((item) => {
+    return { ...item, expr: withNullRevision(item.expr, excluded.scan) };
+  });
+  const where =
+    clause.where && withNullRevision(binder.condition(clause.where, 'WHERE'), excluded.scan);
+  const policyChecks = [...checksOfViews(target.conditions, 'row in conflict'), ...planChecks(target)];
+  const own = [...set.map(({ expr }) => expr), ...(where === undefined ? [] : [where])];
+  const checked = policyChecks.map(({ condition }) => condition);
+  for (const { scan } of [target, excluded]) rejectCtid([...own, ...checked], scan, 'ON CONFLICT DO UPDATE');
+  rejectRevision(checked, target.scan, 'the condition of a view with ON CONFLICT DO UPDATE');
+  const isRevisionUsed = own.some((scalar) => usesRevision(scalar, target.scan));
+  const revision = isRevisionUsed ? target.scan.revisionColumn : undefined;
+  const update = { set, where, excluded: excluded.scan.columns, revision, policyChecks };
   return { arbiters: findArbiters(), update };
 }
 

@@ -29,8 +29,10 @@ export function bindColumnRef(binder: ExprBinder, ref: ColumnRef, written: Expr 
   const call =
     tryFunctionOf(binder, name, { scalar, position }) ??
     tryRoutineOf(binder, name, { written, arg, scalar });
-  if (call === undefined) throw scope.missingColumn(ctx, { table, name }, position);
-  return call;
+  if (call !== undefined) return call;
+  const fallback = scope.fallbackIn(ctx, [table], ref);
+  if (fallback === undefined) throw scope.missingColumn(ctx, { table, name }, position);
+  return { ...columnScalar(fallback.column), position };
 }
 
 export function bindField(binder: ExprBinder, written: FieldAccess): Scalar {

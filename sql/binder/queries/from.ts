@@ -45,6 +45,7 @@ import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import { transitionTable } from '../variables.ts';
 import { sequenceColumns } from '../calls/sequence-calls.ts';
 import { ctidColumns } from '../ctid-column.ts';
+import { newRevisionColumn, revisionColumns } from '../revision-column.ts';
 
 /** A bound FROM item or clause, with the table and column names that it brings into scope. */
 export interface BoundFrom {
@@ -276,7 +277,8 @@ function bindRelation(
     case 'table': {
       const scan = scanOf(ctx, relation, { alias, only }, access);
       const { rel, hidden } = withTableId(ctx, scan);
-      return { rel, hidden: [...hidden, ...ctidColumns(ctx, scan)], columns: tableColumns(scan) };
+      const all = [...hidden, ...ctidColumns(ctx, scan), ...revisionColumns(scan)];
+      return { rel, hidden: all, columns: tableColumns(scan) };
     }
   }
 }
@@ -346,6 +348,7 @@ function scanOf(
     isInPolicy: ctx.isInPolicy,
     columns: table.columns.map((column) => ctx.newColumn(column.name, column.type)),
     keyColumn: ctx.newColumn('(key)', BYTEA),
+    revisionColumn: newRevisionColumn(ctx, table),
   };
   const scan = only ? own : withTree(ctx, own);
   access.scan = scan;

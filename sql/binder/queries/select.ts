@@ -25,7 +25,7 @@ import { missingItem, selectPositionOf } from './select-positions.ts';
 import { outputName } from './output-name.ts';
 import { bindFields, fieldAt } from '../expressions/rows.ts';
 import type { ScopeColumn } from '../scope.ts';
-import { AggregateCollector, Scope } from '../scope.ts';
+import { AggregateCollector, Scope, isNamed } from '../scope.ts';
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
 import { SetCallCollector } from '../calls/set-calls.ts';
 import { startOf } from '../start-of.ts';
@@ -298,8 +298,8 @@ class SelectBinder {
     if (expr.kind !== 'column ref' || expr.parts.length !== 1) return undefined;
     const [name = ''] = expr.parts;
     const { columns, tables } = this.#scope;
-    const isNamed = (column: ScopeColumn): boolean => column.name === name;
-    const isInput = columns.some(isNamed) || tables.some(({ hidden }) => hidden?.some(isNamed));
+    const isMeant = (column: ScopeColumn): boolean => isNamed(column, name);
+    const isInput = columns.some(isMeant) || tables.some(({ hidden }) => hidden?.some(isMeant));
     return isInput ? undefined : this.#named(items, name, 'GROUP BY', expr.position);
   }
 

@@ -35,7 +35,7 @@ export interface Postings {
 }
 
 export interface PostingPorts {
-  readonly source: KvReads;
+  readonly source: Pick<KvReads, 'scan'>;
   readonly fence: TableFence;
   readonly yielder: Yielder;
   /** The remaining memory, in bytes, that all unordered lists share. */

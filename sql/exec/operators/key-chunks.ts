@@ -21,7 +21,7 @@ export function keysPerRequest(codec: TableCodec, wanted: number): number {
   return codec.table.columns.some(({ type }) => isVariableSize(type)) ? FIRST_KEYS : KEYS_MAX;
 }
 
-export function noteFetchedRows(codec: TableCodec, rows: Iterable<KvRow>): void {
+export function noteFetchedRows(codec: TableCodec, rows: Iterable<Pick<KvRow, 'value'>>): void {
   // The previous maximum decays by half, so that one wide row does not keep requests small.
   let width = (rowWidths.get(codec) ?? 0) / 2;
   for (const { value } of rows) width = Math.max(width, value.length + 1);

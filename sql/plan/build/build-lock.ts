@@ -127,7 +127,11 @@ function openSkipping(
   limitOf: (frame: Frame) => number,
   contention: Contention,
 ): PlanNode['open'] {
-  const conditions = conditionsOf(rel.input);
+  // A lock returns no commit timestamp, so a changed row whose revision is used cannot be rechecked.
+  const hasRevision = scansOf(rel).some(({ revisionColumn }) => {
+    return revisionColumn !== undefined && input.columns.includes(revisionColumn.id);
+  });
+  const conditions = hasRevision ? undefined : conditionsOf(rel.input);
   const { again = [], given = [] } = conditions ?? {};
   const condition = again.length === 0 ? undefined : env.compile(and(again));
   const givenSlots = given.flatMap((id) => env.slotOf(id) ?? []);

@@ -279,6 +279,7 @@ function compileConflict(
 ): ConflictWork {
   if (update === undefined) return { arbiters, update: undefined };
   const columns = [...change.columns, ...update.excluded].map((column) => column.id);
+  if (update.revision !== undefined) columns.push(update.revision.id);
   const env = builder.env(columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));
   const policiesWhere = (isMeant: (check: PolicyCheck) => boolean): CompiledPolicy[] =>
@@ -286,6 +287,7 @@ function compileConflict(
   return {
     arbiters,
     update: {
+      readsRevision: update.revision !== undefined,
       set: compileSet(update.set, env),
       where: update.where === undefined ? undefined : env.compile(update.where),
       ofOld: policiesWhere(({ subject }) => subject !== 'new row'),

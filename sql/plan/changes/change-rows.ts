@@ -21,6 +21,7 @@ import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { enforcePolicies } from './policy-checks.ts';
+import { readRevision } from '../row-revision.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
 import { RowKeySet } from '../../exec/spill/row-key-set.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
@@ -99,6 +100,8 @@ export interface ConflictWork {
    */
   readonly update:
     | {
+        /** True if the expressions also see the revision of the existing row, after both rows. */
+        readonly readsRevision: boolean;
         readonly set: readonly SetWork[];
         readonly where: Compiled | undefined;
         /** Row security policies for the existing row and for the updated row. */
@@ -288,6 +291,8 @@ class Inserter {
     const before = this.#writer.rowOf({ key, value });
     const changer = new RowChanger(this.#writer, this.#txn, frame.execution.related.triggers);
     const both = [...before, ...row];
+    if (update.readsRevision)
+      both.push(yield* wait(readRevision(frame, key, this.#writer.codecAt(key).fence)));
     const { where } = update;
     // Check the policies first, so that no expression is evaluated on a row that the user may not see.
     yield* enforcePolicies(update.ofOld, before, frame);

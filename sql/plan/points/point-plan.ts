@@ -37,6 +37,7 @@ import { NO_ROW } from '../../compile/frame.ts';
 import { lockOptionsOf, pointFrame, txnOf } from '../frame.ts';
 import { evaluatedOrOffloaded, evaluating } from '../../exec/evaluation-wait.ts';
 import type { PointTriggers } from './point-triggers.ts';
+import { readRevision } from '../row-revision.ts';
 import type { PlannedProgram } from '../statement-planner.ts';
 import type { ScanFilters } from '../filters/scan-filter.ts';
 
@@ -275,12 +276,19 @@ export function pointUpsert(
         if (update === undefined) return undefined;
         const before = writer.codec.readRow(there);
         const both = [...before, ...row];
-        const { where } = update;
-        if (where !== undefined && where(both, frame) !== true) return undefined;
-        const assign = (): Row => assigned(before, update.set, both, frame);
-        return thenMaybe(evaluatedOrOffloaded(assign, both, frame), (changed) => {
-          const after = writer.completed(changed);
-          return returned(writer.replace(there.key, after), after, frame);
+        const change = (): MaybePromise<Row | undefined> => {
+          const { where } = update;
+          if (where !== undefined && where(both, frame) !== true) return undefined;
+          const assign = (): Row => assigned(before, update.set, both, frame);
+          return thenMaybe(evaluatedOrOffloaded(assign, both, frame), (changed) => {
+            const after = writer.completed(changed);
+            return returned(writer.replace(there.key, after), after, frame);
+          });
+        };
+        if (!update.readsRevision) return change();
+        return thenMaybe(readRevision(frame, there.key, writer.codec.fence), (revision) => {
+          both.push(revision);
+          return change();
         });
       });
     });

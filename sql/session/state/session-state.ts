@@ -79,6 +79,7 @@ export class SessionState implements SessionContext {
   readonly triggers: SessionTriggers = new TriggerRunner(this);
   readonly recorder: StatementRecorder = new StatementRecorder(this);
   readonly kvOfPlans: Execution['kv'] = {
+    clusterVersion: () => this.shared.kv.clusterVersion(),
     latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
     latestScan: (...request) => this.shared.kv.latestScan(...request),
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),

@@ -120,6 +120,10 @@ export class TemporaryTxn implements SessionTxn {
         isTemporaryTable(table)
           ? keys.map((key) => valueIn(state, key))
           : reads.getMany(keys, table),
+      getVersions: (keys, table) =>
+        isTemporaryTable(table)
+          ? keys.map((key) => valueIn(state, key)).map((value) => value && { value, ts: undefined })
+          : reads.getVersions(keys, table),
       scan: (span, table, options) =>
         isTemporaryTable(table) ? scanIn(state, span, options) : reads.scan(span, table, options),
     };

@@ -191,7 +191,7 @@ export interface KvKeySet {
 }
 
 /** The read-only subset of a transaction. */
-export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
+export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'getVersions' | 'scan'>;
 
 export interface BeginOptions {
   /** The session's `txn_max_bytes` setting, which limits the size of the transaction's writes. */

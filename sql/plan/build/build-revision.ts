@@ -1,0 +1,117 @@
+/**
+ * Builds a scan whose `row_revision` is used. An ordinary scan applies the other conditions. The revisions of its rows
+ * are then looked up, and the conditions on them are applied last.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { Key } from '../../../src/base/span.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { ScanRel } from '../../algebra/rel.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import { columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';
+import { and } from '../../binder/expressions/predicates.ts';
+import { usesRevision } from '../../binder/revision-column.ts';
+import { predicateIn, type RowEnv } from '../../compile/row-env.ts';
+import type { RevisionSource } from '../../exec/operators/revision-operator.ts';
+import { RevisionOperator, withRevisions } from '../../exec/operators/revision-operator.ts';
+import { FilterOperator } from '../../exec/operators/row-operators.ts';
+import { codecsOf } from '../../exec/tables/partition-routes.ts';
+import { FILTER_FRACTION } from '../../optimize/estimate.ts';
+import { split } from '../../optimize/push-filters.ts';
+import type { Row } from '../../types/datum.ts';
+import { formatScalar } from '../explain/format-scalar.ts';
+import { txnOf, type Frame } from '../frame.ts';
+import type { LookUps, PlanNode } from '../plan-node.ts';
+import { readRevision, requireRevisions } from '../row-revision.ts';
+import { goalBelow } from '../row-goal.ts';
+import { sourceAt, type ScanNeeds } from './build-scan.ts';
+
+type Needs = Pick<ScanNeeds, 'columns' | 'limit'> & Partial<Pick<ScanNeeds, 'order' | 'goal'>>;
+
+interface RevisionBuilder {
+  readonly makeEnv: (columns: readonly ColumnId[]) => RowEnv;
+  readonly scanOf: (scan: ScanRel, conjuncts: readonly Scalar[], needs: Needs) => PlanNode;
+}
+
+export function needsRevision(scan: ScanRel, conjuncts: readonly Scalar[], needs: Needs): boolean {
+  if (scan.revisionColumn === undefined) return false;
+  const used = [...conjuncts, ...(needs.order?.keys ?? []).map(({ expr }) => expr)];
+  return needs.columns.has(scan.revisionColumn.id) || used.some((each) => usesRevision(each, scan));
+}
+
+export function buildRevisionScan(
+  scan: ScanRel,
+  conjuncts: readonly Scalar[],
+  needs: Needs,
+  { makeEnv, scanOf }: RevisionBuilder,
+): PlanNode {
+  const { id } = must(scan.revisionColumn);
+  const { yes: late, no: early } = split(conjuncts, (each) => usesRevision(each, scan));
+  const wanted = new Set([...needs.columns, scan.keyColumn.id]);
+  for (const each of late) columnsIn(each, wanted);
+  wanted.delete(id);
+  const isSortedByIt = needs.order?.keys.some(({ expr }) => usesRevision(expr, scan)) === true;
+  const goal = late.length === 0 ? needs.goal : goalBelow(needs.goal, FILTER_FRACTION);
+  const input = scanOf({ ...scan, revisionColumn: undefined }, early, {
+    columns: wanted,
+    order: isSortedByIt ? undefined : needs.order,
+    limit: isSortedByIt || late.length > 0 ? Infinity : needs.limit,
+    goal: isSortedByIt ? undefined : goal,
+  });
+  const columns = [...input.columns, id];
+  const condition = late.length === 0 ? undefined : makeEnv(columns).compile(and(late));
+  const how = { mayWait: late.some(mayWait), withSideEffects: late.some(hasSideEffects) };
+  const passes = (row: Row, frame: Frame): boolean =>
+    condition === undefined || condition(row, frame) === true;
+  const codecAt = codecsOf(scan);
+  const keySlot = input.columns.indexOf(scan.keyColumn.id);
+  const sourceIn = (frame: Frame): RevisionSource => {
+    const { execution } = frame;
+    requireRevisions(execution);
+    const { reads = txnOf(frame) } = sourceAt(scan, execution) ?? execution;
+    return { reads, codecAt, keySlot };
+  };
+  const { point, lookUps }: Partial<PlanNode> = how.mayWait ? {} : input;
+  return {
+    columns,
+    rows: Math.max(1, input.rows * (late.length === 0 ? 1 : FILTER_FRACTION)),
+    isOrdered: input.isOrdered && !isSortedByIt,
+    title: 'Row Revisions',
+    details: late.length === 0 ? [] : [`Filter: ${late.map(formatScalar).join(' AND ')}`],
+    children: [input],
+    point:
+      point &&
+      ((frame) =>
+        thenMaybe(point(frame), (row) => {
+          if (row === undefined) return undefined;
+          const key = row[keySlot] as Key;
+          return thenMaybe(readRevision(frame, key, codecAt(key).fence), (revision) => {
+            row.push(revision);
+            return passes(row, frame) ? row : undefined;
+          });
+        })),
+    lookUps: lookUps && ((frames) => lookUpWithRevisions(lookUps, frames, sourceIn, passes)),
+    open: (frame) => {
+      const source = sourceIn(frame);
+      const rows = new RevisionOperator(input.open(frame), source);
+      if (condition === undefined) return rows;
+      return new FilterOperator(rows, predicateIn(condition, frame), frame.execution, how);
+    },
+  };
+}
+
+function* lookUpWithRevisions(
+  lookUps: LookUps,
+  frames: readonly Frame[],
+  sourceIn: (frame: Frame) => RevisionSource,
+  passes: (row: Row, frame: Frame) => boolean,
+): Steps<readonly (() => readonly Row[])[]> {
+  const groups = (yield* lookUps(frames)).map((rows) => rows());
+  if (groups.length === 0) return [];
+  const all = yield* withRevisions(groups.flat(), sourceIn(must(frames[0])));
+  let at = 0;
+  return groups.map(({ length }, i) => {
+    const rows = all.slice(at, (at += length));
+    return () => rows.filter((row) => passes(row, must(frames[i])));
+  });
+}
