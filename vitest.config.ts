@@ -13,7 +13,7 @@ const TOO_SLOW = [
   'test/golden/sql/waiting-*.test.ts',
   'test/property/{mvcc/mvcc-store,mvcc/cached-scans,raft/raft,raftlog/raft-log,check/check-history}.test.ts',
   'test/property/sql/{lookups,many-rows,optimizer,pipelining,points,spilled-operators}.test.ts',
-  'test/property/sql/{savepoints,system-catalogs,windows}.test.ts',
+  'test/property/sql/{savepoints,system-catalogs,watch,windows}.test.ts',
   'test/unit/bench/**/*.test.ts',
   'test/unit/cluster/replica/outcome-table.test.ts',
   'test/unit/sql/{exec/large-cascades,plan/correlated,plan/rows-read,session/privileges}.test.ts',

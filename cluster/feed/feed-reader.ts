@@ -83,7 +83,7 @@ export class FeedReader implements KvFeed {
   readonly #work: LongWork;
   #spooledBytes = 0;
   #resolved: Timestamp;
-  /** The timestamp of the newest change received. Leaders report only published commits (FEED-3). */
+  /** The timestamp to close: that of the newest change, or of `resolveSoon`. Both are published (FEED-3). */
   #newest = TS_ZERO;
   #waitingSinceMs: number | undefined;
   #wake: (() => void) | undefined;
@@ -120,6 +120,12 @@ export class FeedReader implements KvFeed {
     } finally {
       this.#waitingSinceMs = undefined;
     }
+  }
+
+  resolveSoon(ts: Timestamp): void {
+    if (ts <= this.#newest) return;
+    this.#newest = ts;
+    this.#wake?.();
   }
 
   stalledAt(): Span | undefined {
@@ -227,7 +233,7 @@ export class FeedReader implements KvFeed {
     link.pull?.cancellation.cancel();
     link.pull = undefined;
     if (spans.length === 0) return;
-    const { wantsOld = false, isPrompt = false } = this.#options;
+    const { wantsOld = false, wantsFences = false, isPrompt = false } = this.#options;
     const closeAt = isPrompt ? this.#newest : TS_ZERO;
     const expected = spans.filter(({ isExpected }) => isExpected);
     const lowest = (expected.length > 0 ? expected : spans)
@@ -236,7 +242,13 @@ export class FeedReader implements KvFeed {
     const cancellation = new Cancellation();
     const pull = { cancellation, lowest, closeAt, orphanings: this.#frontier.orphanings };
     link.pull = pull;
-    const body = { spans, wantsOld, mayHold: isPrompt, closeAt };
+    const body = {
+      spans,
+      wantsOld,
+      mayHold: isPrompt,
+      closeAt,
+      ...(wantsFences && { wantsFences }),
+    };
     this.#ports.transport.ask(node, MESSAGES.feedPull, body, { cancellation }).then(
       (answer) => {
         if (link.pull !== pull) return;

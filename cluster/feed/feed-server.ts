@@ -9,7 +9,7 @@ import { ByteWriter } from '../../src/base/bytes.ts';
 import type { Cancellation } from '../../src/base/cancellation.ts';
 import type { Env } from '../../src/base/env/env.ts';
 import { attemptNode, type NodeId, type RangeId } from '../../src/base/ids.ts';
-import { isFenceKey, TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import { isFenceKey, isTablePrefix, TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
 import { Slots } from '../../src/base/slots.ts';
@@ -99,7 +99,7 @@ export class FeedServer {
       if (cancellation.isCancelled) return { sections: [], hasMore: false };
       led = this.#ledParts(pull, demand);
     }
-    return { ...(await this.#read(led.parts, pull.wantsOld)), isRecovering };
+    return { ...(await this.#read(led.parts, pull)), isRecovering };
   }
 
   /** Resolves when `isDue` returns true after some progress of a range, on cancellation, or after `HOLD_MS`. */
@@ -191,7 +191,7 @@ export class FeedServer {
    * Reads up to one page from memory and one from disk, the parts that are furthest behind first. Recent changes thus
    * keep flowing while old ones are fetched, and do not leave memory meanwhile.
    */
-  async #read(parts: readonly Part[], wantsOld: boolean): Promise<FeedAnswer> {
+  async #read(parts: readonly Part[], pull: FeedPull): Promise<FeedAnswer> {
     const sections: FeedSection[] = [];
     let roomBytes = bulkSizes.feedBatchBytes;
     let scanRoomBytes = bulkSizes.feedBatchBytes;
@@ -217,7 +217,7 @@ export class FeedServer {
         sections.push({ start, end, resolved: after });
         continue;
       }
-      const read = (): Promise<FeedSection | undefined> => this.#page(part, wantsOld, limitBytes);
+      const read = (): Promise<FeedSection | undefined> => this.#page(part, pull, limitBytes);
       const section = await (isScan ? this.#diskScans.run(read) : read()).catch(skipIfDamaged);
       if (section === undefined) continue;
       sections.push(section);
@@ -232,7 +232,8 @@ export class FeedServer {
   }
 
   /** Returns the first page of the part's changes, or undefined if the replica changed during the read. */
-  async #page(part: Part, wantsOld: boolean, limitBytes: number): Promise<FeedSection | undefined> {
+  async #page(part: Part, pull: FeedPull, limitBytes: number): Promise<FeedSection | undefined> {
+    const { wantsOld, wantsFences = false } = pull;
     const { start, end, after, resolved: upTo } = part;
     const { state } = part.group;
     if (!isIntact(part)) return undefined;
@@ -244,7 +245,7 @@ export class FeedServer {
     for (const change of page.changes) {
       const { key } = change;
       const isFence = spanContains(TABLES_SPAN, key) && isFenceKey(key, state.descriptor.start);
-      if (!isFence) writeChange(out, change);
+      if (!isFence || (wantsFences && isTablePrefix(key))) writeChange(out, change);
     }
     return { start, end: page.end, resolved: page.upTo, changes: out.copy() };
   }

@@ -142,6 +142,10 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return this.snapshot.ts;
   }
 
+  takeSnapshot(): MaybePromise<Timestamp> {
+    return this.#readTs();
+  }
+
   pinSnapshot(): MaybePromise<Timestamp> {
     return this.snapshot.pin();
   }

@@ -18,6 +18,8 @@ export interface RoutineCall {
   readonly isInvariant?: boolean;
   /** True if the call is part of a policy. It then reads current data even during a historical read. */
   readonly isInPolicy?: boolean;
+  /** The index of the AS OF SYSTEM TIME clause that applies to the call. */
+  readonly asOf?: number | undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Binds the hidden column `row_revision`, which is the commit timestamp of a row's version. The name is not reserved, so
- * it refers to this column only if it has no other meaning.
+ * Binds the hidden column `row_revision`, which is the commit timestamp of a row's version. The name is not reserved,
+ * so it refers to this column only if it has no other meaning.
  */
 import type { ProjectItem, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
@@ -16,7 +16,8 @@ import type { ScopeColumn } from './scope.ts';
 
 /** Creates the column for a scan of the table, if the table has revisions and the statement text mentions them. */
 export function newRevisionColumn(ctx: BindContext, table: TableDescriptor): RelColumn | undefined {
-  const isWanted = /row_revision/i.test(ctx.text) && !isSystemRelation(table) && !isTemporary(table);
+  const isWanted =
+    /row_revision/i.test(ctx.text) && !isSystemRelation(table) && !isTemporary(table);
   return isWanted ? ctx.newColumn(ROW_REVISION, INT8) : undefined;
 }
 

@@ -268,7 +268,9 @@ export class Scope {
   #checkLateralReference(ctx: BindContext, { column }: ScopeColumn, position: number): void {
     for (const { tables } of this.#levels()) {
       const table = tables.find(({ isBarred, columns, hidden = [] }) => {
-        return isBarred === true && [...columns, ...hidden].some((each) => each.column.id === column.id);
+        return (
+          isBarred === true && [...columns, ...hidden].some((each) => each.column.id === column.id)
+        );
       });
       if (table === undefined) continue;
       throw ctx.error(

@@ -1,6 +1,6 @@
 /**
  * The row feed: the committed changes of some tables as decoded rows, in whole transactions and in commit order. It
- * reads a key-value feed over the tables and their descriptors. A descriptor sorts before the rows of its transaction.
+ * reads a key-value feed over the tables and their descriptors or fences, which sort before a transaction's rows.
  *
  * - A transaction has one net change for each row. A changed primary key is a delete and an insert.
  * - Only the primary index of the descriptor counts. A new primary index, as after TRUNCATE or a new primary key, is a
@@ -10,13 +10,19 @@
  * The feed checks no privileges, and does not expand a partitioned table into its partitions.
  */
 import { must } from '../../src/base/assert.ts';
-import { TABLES_SPAN, tableIdOf, tablePrefix, tableSpan } from '../../src/base/kv/keyspace.ts';
+import {
+  isTablePrefix,
+  TABLES_SPAN,
+  tableIdOf,
+  tablePrefix,
+  tableSpan,
+} from '../../src/base/kv/keyspace.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import { pointSpan, type Key } from '../../src/base/span.ts';
-import { maxTimestamp, minTimestamp, type Timestamp } from '../../src/base/timestamp.ts';
+import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../src/base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
@@ -34,6 +40,11 @@ export interface RowFeedOptions extends Pick<FeedOptions, 'after' | 'isPrompt' |
   readonly tableIds: readonly number[];
   /** Without scratch files, a whole transaction is sorted in memory. */
   readonly scratch: ScratchFiles | undefined;
+  /**
+   * Finds schema changes by the tables' fences, and reports them in `RowBatch.schemaChangeTs`. The feed then does not
+   * follow the catalog's range, which a prompt feed would have to close for every change.
+   */
+  readonly followsFences?: boolean;
 }
 
 export interface RowChange {
@@ -53,7 +64,11 @@ export interface RowBatch {
   readonly changes: readonly RowChange[];
   /** Every commit at or below this timestamp is complete with this batch. A new feed can start from here. */
   readonly resolved: Timestamp;
+  /** With `followsFences`, a transaction that changes a schema has batches of its own. This is its timestamp. */
+  readonly schemaChangeTs?: Timestamp | undefined;
 }
+
+type DescriptorReader = (tableId: number, ts: Timestamp) => Promise<Uint8Array | undefined>;
 
 type FeedSource = Pick<KvClient, 'begin' | 'feed' | 'now'>;
 
@@ -62,6 +77,9 @@ export class RowFeed {
   readonly #tables: ReadonlyMap<number, TableHistory>;
   readonly #order: RowOrder;
   readonly #swaps = new UniqueSwaps();
+  readonly #readDescriptor: DescriptorReader;
+  /** The timestamps of the fences that were received and are not resolved yet, in order. */
+  readonly #schemaChanges: Timestamp[] = [];
   /** Every commit at or below `#received` is in `#order`, or was delivered. Those up to `#resolved` were delivered. */
   #received: Timestamp;
   #resolved: Timestamp;
@@ -69,25 +87,30 @@ export class RowFeed {
 
   /** Throws 72000 if a table did not exist at `options.after`. The feed and this call can also throw `KvError`. */
   static async open(kv: FeedSource, options: RowFeedOptions): Promise<RowFeed> {
-    const { database, after, isPrompt = false, signal } = options;
+    const { database, isPrompt = false, followsFences = false, signal } = options;
     const ids = [...new Set(options.tableIds)].sort((a, b) => a - b);
-    const keys = ids.map((id) => new DatabaseKeys(database).descriptor(id));
+    const catalog = new DatabaseKeys(database);
+    const keys = ids.map((id) => catalog.descriptor(id));
     const { ts, values } = await readNoLaterThan(kv, keys, options);
     const tables = new Map(ids.map((id, i) => [id, new TableHistory(requireTable(id, values[i]))]));
-    const spans = [...keys.map(pointSpan), ...ids.map(tableSpan)];
-    const source = kv.feed({ spans, after: ts, wantsOld: true, isPrompt, signal });
-    return new RowFeed(source, tables, new RowOrder(options.scratch), after);
+    const spans = [...(followsFences ? [] : keys.map(pointSpan)), ...ids.map(tableSpan)];
+    const wanted = { wantsOld: true, wantsFences: followsFences };
+    const source = kv.feed({ spans, after: ts, ...wanted, isPrompt, signal });
+    const readDescriptor: DescriptorReader = async (id, at) =>
+      (await readNoLaterThan(kv, [catalog.descriptor(id)], { after: at, signal })).values[0];
+    return new RowFeed(source, tables, readDescriptor, options);
   }
 
   private constructor(
     source: KvFeed,
     tables: ReadonlyMap<number, TableHistory>,
-    order: RowOrder,
-    after: Timestamp,
+    readDescriptor: DescriptorReader,
+    { after, scratch }: RowFeedOptions,
   ) {
     this.#source = source;
     this.#tables = tables;
-    this.#order = order;
+    this.#readDescriptor = readDescriptor;
+    this.#order = new RowOrder(scratch);
     this.#received = after;
     this.#resolved = after;
   }
@@ -95,13 +118,21 @@ export class RowFeed {
   /** Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. */
   async next(): Promise<RowBatch> {
     while (this.#received <= this.#resolved) await this.#receive(await this.#source.next());
-    const taken = await this.#order.take(this.#received);
+    const nextTs = this.#schemaChanges[0] ?? TS_MAX;
+    const schemaChangeTs = nextTs === this.#resolved + 1 ? nextTs : undefined;
+    const upTo = minTimestamp(this.#received, schemaChangeTs ?? ((nextTs - 1) as Timestamp));
+    const taken = await this.#order.take(upTo);
     // A closed spool looks empty, which must not pass for the end of a transaction.
     if (this.#isClosed) throw new KvError('cancelled', 'the feed was closed');
     const changes = taken.changes.map((change) => this.#decode(change));
     this.#resolved = taken.resolved;
     for (const history of this.#tables.values()) history.trim(this.#resolved);
-    return { changes, resolved: this.#resolved };
+    if (nextTs <= this.#resolved) this.#schemaChanges.shift();
+    return { changes, resolved: this.#resolved, schemaChangeTs };
+  }
+
+  resolveSoon(ts: Timestamp): void {
+    this.#source.resolveSoon(ts);
   }
 
   /** Frees the feed's memory and scratch files. It must also be called after an error or a cancellation. */
@@ -114,7 +145,9 @@ export class RowFeed {
   async #receive({ changes, resolved }: FeedBatch): Promise<void> {
     const rows: FeedChange[] = [];
     for (const change of changes) {
-      if (change.key < TABLES_SPAN.start) this.#receiveDescriptor(change, rows);
+      if (change.key < TABLES_SPAN.start)
+        this.#receiveDescriptor(idOfDescriptorKey(change.key), change, rows);
+      else if (isTablePrefix(change.key)) await this.#receiveFence(change, rows);
       else if (change.ts > this.#resolved) this.#receiveRow(change, rows);
     }
     this.#swaps.finishUpTo(resolved, rows);
@@ -122,8 +155,17 @@ export class RowFeed {
     this.#received = maxTimestamp(this.#received, resolved);
   }
 
-  #receiveDescriptor({ key, ts, value }: FeedChange, rows: FeedChange[]): void {
-    const id = idOfDescriptorKey(key);
+  async #receiveFence({ key, ts }: FeedChange, rows: FeedChange[]): Promise<void> {
+    const id = must(tableIdOf(key));
+    this.#receiveDescriptor(id, { ts, value: await this.#readDescriptor(id, ts) }, rows);
+    if (ts > (this.#schemaChanges.at(-1) ?? this.#resolved)) this.#schemaChanges.push(ts);
+  }
+
+  #receiveDescriptor(
+    id: number,
+    { ts, value }: Pick<FeedChange, 'ts' | 'value'>,
+    rows: FeedChange[],
+  ): void {
     const history = must(this.#tables.get(id));
     const before = history.before(ts);
     const after = value && requireTable(id, value);
@@ -168,7 +210,7 @@ export class RowFeed {
 async function readNoLaterThan(
   kv: FeedSource,
   keys: readonly Key[],
-  { after, signal }: RowFeedOptions,
+  { after, signal }: Pick<RowFeedOptions, 'after' | 'signal'>,
 ): Promise<{ ts: Timestamp; values: readonly (Uint8Array | undefined)[] }> {
   const ts = after <= kv.now() ? after : minTimestamp(after, await currentSnapshot(kv, signal));
   const txn = kv.begin({ txnMaxBytes: 1, signal, asOf: ts });
@@ -182,7 +224,7 @@ async function readNoLaterThan(
 async function currentSnapshot(kv: FeedSource, signal: AbortSignal): Promise<Timestamp> {
   const txn = kv.begin({ txnMaxBytes: 1, signal });
   try {
-    return await txn.pinSnapshot();
+    return await txn.takeSnapshot();
   } finally {
     txn.rollback();
   }

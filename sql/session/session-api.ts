@@ -219,6 +219,8 @@ export interface Session {
   cancel(): void;
   /** Reports that the client has closed its side of the connection, which ends a wait in `coord.lock`. */
   onInputEnd?(): void;
+  /** Announces that the connection will close after its current transaction. Long polls then return early. */
+  prepareToClose?(): void;
   /** Rolls back and releases everything after the connection has closed. Idempotent. */
   close(): void;
 }

@@ -21,6 +21,7 @@ import { initialSettings } from '../objects/role/role-settings.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { NodeMemory } from '../exec/node-memory.ts';
 import { RunQueue } from '../exec/run-queue.ts';
+import { WatchFeeds } from '../coord/watch/watch-feeds.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -126,6 +127,13 @@ export class SqlSessionFactory implements SessionFactory {
       reserves,
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
+      watchFeeds: new WatchFeeds({
+        kv,
+        memory,
+        scheduler: env.scheduler,
+        scratch: options.scratch,
+        onSchemaChange: (id, table) => this.#databases.forgetOlder(id, table?.version ?? Infinity),
+      }),
     };
     const work = new LongWork(env);
     const systemTables = new SystemTables(work, env.counters);
@@ -174,6 +182,7 @@ export class SqlSessionFactory implements SessionFactory {
 
   stop(): Promise<void> {
     this.coord.stop();
+    this.#shared.watchFeeds.close();
     return this.#shared.reserves.stop();
   }
 

@@ -286,6 +286,11 @@ export class QuorateSession implements Session {
 
   onInputEnd(): void {
     this.#ctx.inputEnd.cancel();
+    this.prepareToClose();
+  }
+
+  prepareToClose(): void {
+    this.#ctx.prepareToClose();
   }
 
   close(): void {

@@ -13,6 +13,7 @@ export class LocalFeed implements KvFeed {
   #resolved: Timestamp;
   #upTo: Timestamp;
   #waiting: FeedChange[] = [];
+  #wake: (() => void) | undefined;
   #isClosed = false;
 
   constructor(kv: LocalKv, options: FeedOptions) {
@@ -23,7 +24,7 @@ export class LocalFeed implements KvFeed {
   }
 
   async next(): Promise<FeedBatch> {
-    const { spans, wantsOld = false, signal } = this.#options;
+    const { spans, wantsOld = false, wantsFences = false, signal } = this.#options;
     while (this.#waiting.length === 0) {
       if (this.#isClosed || signal.aborted) throw new KvError('cancelled', 'the feed was closed');
       this.#upTo = this.#kv.now();
@@ -35,12 +36,15 @@ export class LocalFeed implements KvFeed {
             resolve();
           };
           const timer = this.#kv.after(POLL_MS, wake);
-          this.#kv.commitWaiters.add(wake);
+          this.#kv.commitWaiters.add((this.#wake = wake));
         });
         continue;
       }
       this.#waiting = spans
-        .flatMap((span) => this.#kv.changesIn(span, this.#resolved))
+        .flatMap((span) => [
+          ...(wantsFences ? this.#kv.fenceChangesIn(span, this.#resolved) : []),
+          ...this.#kv.changesIn(span, this.#resolved),
+        ])
         .map((change) => (wantsOld ? change : { ...change, old: undefined, oldTs: undefined }))
         .sort((a, b) => a.ts - b.ts);
       break;
@@ -49,6 +53,10 @@ export class LocalFeed implements KvFeed {
     const next = this.#waiting[0];
     this.#resolved = next === undefined ? this.#upTo : ((next.ts - 1) as Timestamp);
     return { changes, resolved: this.#resolved };
+  }
+
+  resolveSoon(): void {
+    this.#wake?.();
   }
 
   stalledAt(): Span | undefined {

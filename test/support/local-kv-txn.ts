@@ -116,6 +116,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#readTs;
   }
 
+  takeSnapshot(): Timestamp {
+    return this.#snapshot();
+  }
+
   pinSnapshot(): Timestamp {
     this.#isExported = true;
     return this.#snapshot();

@@ -15,7 +15,8 @@ import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, spansOverlap } from '../../src/base/span.ts';
+import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, addMs, timestampOfUnixMs } from '../../src/base/timestamp.ts';
 import type {
@@ -395,6 +396,14 @@ export class LocalKv implements KvClient, LocalStore {
       }
     }
     return changes;
+  }
+
+  fenceChangesIn(span: Span, after: Timestamp): FeedChange[] {
+    return [...this.#fences].flatMap(([id, history]) => {
+      const key = tablePrefix(id);
+      const found = spanContains(span, key) ? history.filter(({ ts }) => ts > after) : [];
+      return found.map(({ ts }) => ({ key, ts, value: new Uint8Array(), old: undefined }));
+    });
   }
 
   fenceAt(tableId: number, ts: Timestamp): number {

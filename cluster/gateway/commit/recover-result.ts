@@ -10,7 +10,13 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { KvTxn, KvVersion, LockedRow, RowProgram, TableFence } from '../../../src/base/kv/kv-client.ts';
+import type {
+  KvTxn,
+  KvVersion,
+  LockedRow,
+  RowProgram,
+  TableFence,
+} from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { ProgramTxn, notInProgram } from '../../../src/base/kv/program-txn.ts';
 import { ClusterTxn } from '../cluster-txn.ts';

@@ -6,7 +6,13 @@
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
-import type { KvCursor, KvReads, KvVersion, ScanOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
+import type {
+  KvCursor,
+  KvReads,
+  KvVersion,
+  ScanOptions,
+  TableFence,
+} from '../../../src/base/kv/kv-client.ts';
 import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 

@@ -18,6 +18,8 @@ export interface FeedPull {
   /** In key order. */
   readonly spans: readonly PulledSpan[];
   readonly wantsOld: boolean;
+  /** See `FeedOptions.wantsFences`. */
+  readonly wantsFences?: boolean;
   /** Whether the receiver should wait up to `HOLD_MS` for something to report. */
   readonly mayHold: boolean;
   /** A published timestamp that the receiver should close now (FEED-2), or 0. */

@@ -137,7 +137,11 @@ function bindArguments(
     return own[0] ?? bindParameterDefault(binder, parameter, type);
   });
   const collated = types.map((type) => withCollationOf(ctx, type, values));
-  return { call: { ...call, types: collated, isInPolicy: ctx.isInPolicy }, args, places };
+  return {
+    call: { ...call, types: collated, isInPolicy: ctx.isInPolicy, asOf: ctx.asOf },
+    args,
+    places,
+  };
 }
 
 function bindDefault(

@@ -6,14 +6,22 @@ import { must } from '../../../src/base/assert.ts';
 import { currentType } from '../../catalog/types/row-types.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
-import { isInput, isOutput, isPolymorphic } from '../../catalog/routines/routines.ts';
+import { isAnyType, isInput, isOutput, isPolymorphic } from '../../catalog/routines/routines.ts';
 import { SqlError, datatypeMismatch } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { resolveResultType } from '../../functions/polymorphic-types.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import type { FunctionCall } from '../../parser/ast/ast.ts';
-import { hasTypeDefinition, RECORD, elementOf, recordOf, typeOid } from '../../types/sql-type.ts';
+import {
+  hasTypeDefinition,
+  RECORD,
+  TEXT,
+  elementOf,
+  isUnknown,
+  recordOf,
+  typeOid,
+} from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
@@ -95,7 +103,12 @@ export function chooseRoutine(
   }
   const close = (type: DeclaredType): SqlType =>
     typeof type === 'string' ? resolveResultType(type, whole.declared, whole.argTypes) : type;
+  // An untyped argument of an `"any"` parameter is text, and so is the parameter's default.
+  const argTypes = whole.argTypes
+    .slice(0, given.length)
+    .map((type, i) => (wanted[i] === 'any' && isUnknown(type) ? TEXT : type));
   const types = declared.map((type, i) => {
+    if (type === 'any') return argTypes[places.indexOf(i)] ?? TEXT;
     const isAnyRow = typeof type !== 'string' && type.oid === RECORD.oid;
     return (isAnyRow ? choice.argTypes[places.indexOf(i)] : undefined) ?? close(type);
   });
@@ -104,7 +117,7 @@ export function chooseRoutine(
     call: { routine, types, result },
     places,
     isSpread,
-    argTypes: whole.argTypes.slice(0, given.length),
+    argTypes,
   };
 }
 
@@ -147,7 +160,7 @@ export function rowOfOutputs(
 }
 
 function asDeclared(ctx: BindContext, type: SqlType): DeclaredType {
-  if (isPolymorphic(type)) return catalogNameOf(type) as DeclaredType;
+  if (isPolymorphic(type) || isAnyType(type)) return catalogNameOf(type) as DeclaredType;
   const isMade = hasTypeDefinition(type) && type.oid !== RECORD.oid;
   return (isMade ? currentType(ctx.catalog, typeOid(type)) : undefined) ?? type;
 }

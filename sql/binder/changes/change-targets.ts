@@ -104,7 +104,11 @@ function tableTarget(
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
     for (const { volatility } of called) ctx.noteRoutineCall(volatility);
   }
-  const hidden = [...hiddenTargetColumns(ctx, target), ...ctidColumns(ctx, target.scan), ...revisionColumns(target.scan)];
+  const hidden = [
+    ...hiddenTargetColumns(ctx, target),
+    ...ctidColumns(ctx, target.scan),
+    ...revisionColumns(target.scan),
+  ];
   target.access.columns = [...target.columns, ...hidden];
   const tables = target.tables.map((each) => ({ ...each, hidden }));
   return {

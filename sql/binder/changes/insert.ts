@@ -48,7 +48,12 @@ import type { Work } from '../../../src/base/work.ts';
 import { samplesOf } from '../expressions/long-lists.ts';
 import { unevenRow } from '../queries/values.ts';
 import { rejectCtid } from '../ctid-column.ts';
-import { rejectRevision, returningWritten, usesRevision, withNullRevision } from '../revision-column.ts';
+import {
+  rejectRevision,
+  returningWritten,
+  usesRevision,
+  withNullRevision,
+} from '../revision-column.ts';
 
 /** Binds an INSERT. `around` is the scope of the enclosing WITH clause, if the statement is a CTE. */
 export function* bindInsert(
@@ -356,10 +361,14 @@ function bindConflict(
   });
   const where =
     clause.where && withNullRevision(binder.condition(clause.where, 'WHERE'), excluded.scan);
-  const policyChecks = [...checksOfViews(target.conditions, 'row in conflict'), ...planChecks(target)];
+  const policyChecks = [
+    ...checksOfViews(target.conditions, 'row in conflict'),
+    ...planChecks(target),
+  ];
   const own = [...set.map(({ expr }) => expr), ...(where === undefined ? [] : [where])];
   const checked = policyChecks.map(({ condition }) => condition);
-  for (const { scan } of [target, excluded]) rejectCtid([...own, ...checked], scan, 'ON CONFLICT DO UPDATE');
+  for (const { scan } of [target, excluded])
+    rejectCtid([...own, ...checked], scan, 'ON CONFLICT DO UPDATE');
   rejectRevision(checked, target.scan, 'the condition of a view with ON CONFLICT DO UPDATE');
   const isRevisionUsed = own.some((scalar) => usesRevision(scalar, target.scan));
   const revision = isRevisionUsed ? target.scan.revisionColumn : undefined;

@@ -158,6 +158,11 @@ export function isPolymorphic(type: SqlType): boolean {
   return type.name === 'opaque' && /^any./.test(catalogNameOf(type));
 }
 
+/** Checks for the pseudo-type `"any"`, which only parameters of built-in routines can have. */
+export function isAnyType(type: SqlType): boolean {
+  return type.name === 'opaque' && catalogNameOf(type) === 'any';
+}
+
 /** The attributes of a new routine unless CREATE FUNCTION specifies others. */
 export const ROUTINE_DEFAULTS = {
   kind: 'routine',

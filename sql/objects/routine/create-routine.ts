@@ -20,6 +20,7 @@ import type {
 } from '../../catalog/routines/routines.ts';
 import {
   ROUTINE_DEFAULTS,
+  isAnyType,
   isInput,
   isOutput,
   isPolymorphic,
@@ -212,7 +213,8 @@ export function resolveDefault(
   const notes = new QueryNotes();
   const own = contextIn('', names, notes);
   const value = new ExpressionBinder(own, new Scope().in('DEFAULT expressions')).placed(expr);
-  if (!isPolymorphic(type) && tryCoerce(own, value, type, 'assignment') === undefined) {
+  const isOpen = isPolymorphic(type) || isAnyType(type);
+  if (!isOpen && tryCoerce(own, value, type, 'assignment') === undefined) {
     const [wanted, given] = [type, value.scalar.type].map(displayName);
     throw datatypeMismatch(`argument of DEFAULT must be type ${wanted}, not type ${given}`);
   }
@@ -247,6 +249,7 @@ function checkOrder(parameters: readonly RoutineParameter[], word: CreateRoutine
 
 function checkPseudoTypes(routine: RoutineDescriptor): void {
   const { language, parameters, result } = routine;
+  if (language === 'internal') return;
   const refuse = (what: string, type: SqlType): SqlError =>
     language === 'sql'
       ? invalidDefinition(`SQL functions cannot ${what} ${displayName(type)}`)

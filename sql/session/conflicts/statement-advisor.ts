@@ -36,6 +36,7 @@ interface AdvisedSession extends RunningSession {
     | {
         readonly isExplicit: boolean;
         readonly isReadOnly: boolean;
+        readonly revision: number | undefined;
         lastAdvisor: StatementAdvisor | undefined;
       }
     | undefined;
@@ -55,6 +56,7 @@ export function attachAdvisor(
 ): void {
   const { block } = ctx;
   if (block?.isExplicit !== true || block.isReadOnly || dataStatement === undefined) return;
+  if (block.revision !== undefined) return;
   const { reservationTimeoutMs } = ctx.settings.config;
   const previous = block.lastAdvisor;
   if (reservationTimeoutMs === 0 || (previous?.position ?? 0) >= STATEMENTS_MAX) return;

@@ -6,8 +6,9 @@ import { NEXT_FUNCTION } from './counters.ts';
 import { FENCE_FUNCTION } from './fence.ts';
 import { LEASE_FUNCTIONS } from './lease-functions.ts';
 import { LOCK_FUNCTIONS } from './lock-functions.ts';
-import { REVISION_FUNCTION } from './revision.ts';
 import { NAME_TRANSACTION_FUNCTION, TRANSACTION_OUTCOME_FUNCTION } from './transaction-outcomes.ts';
+import { LAST_REVISION_FUNCTION, REVISION_FUNCTION } from './revision.ts';
+import { WATCH_FUNCTION } from './watch/watch-function.ts';
 
 const FUNCTIONS: readonly CoordFunction[] = [
   FENCE_FUNCTION,
@@ -16,7 +17,9 @@ const FUNCTIONS: readonly CoordFunction[] = [
   NEXT_FUNCTION,
   NAME_TRANSACTION_FUNCTION,
   TRANSACTION_OUTCOME_FUNCTION,
-  REVISION_FUNCTION, //
+  REVISION_FUNCTION,
+  LAST_REVISION_FUNCTION,
+  WATCH_FUNCTION,
 ];
 
 export function coordFunction(symbol: string): CoordFunction {

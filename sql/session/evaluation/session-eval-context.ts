@@ -44,7 +44,7 @@ import { isCurrentDatabase, withCatalog } from '../catalog/table-lookup.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import type { KvReads, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
@@ -72,6 +72,8 @@ export class SessionEvalContext implements EvalContext {
   readonly offloader: Offloader | undefined;
   /** The view of the data that the statement reads, if it is not the transaction's current state. */
   reads: KvReads | undefined;
+  /** The transactions of the statement's AS OF SYSTEM TIME clauses. */
+  past: readonly { readonly reads: Pick<KvTxn, 'snapshotTs'> }[] | undefined;
   readonly #ctx: SessionContext;
   readonly #env: SessionEnv;
   /** The role that began the statement, or undefined for a superuser. A referential action does not change it. */
@@ -365,7 +367,8 @@ export class SessionEvalContext implements EvalContext {
   }
 
   callRoutine(call: RoutineCall, args: readonly Datum[]): Datum {
-    if (call.isInvariant !== true) return this.#ctx.routines.call(call, args, this.reads);
+    const pastTs = call.asOf === undefined ? undefined : this.past?.[call.asOf]?.reads.snapshotTs;
+    if (call.isInvariant !== true) return this.#ctx.routines.call(call, args, this.reads, pastTs);
     const known = this.#invariantCalls?.get(call);
     if (known !== undefined && areIdentical(known.args, args)) {
       // An evaluation that is repeated after a wait expects the same sequence of recorded actions.

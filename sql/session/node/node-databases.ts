@@ -76,6 +76,12 @@ export class NodeDatabases implements KnownDatabases {
     return this.cachedStateWith(id)?.catalogCache.byId(id);
   }
 
+  /** Removes a descriptor from its cache if it is older than `version`. */
+  forgetOlder(id: number, version: number): void {
+    const cache = this.cachedStateWith(id)?.catalogCache;
+    if ((cache?.byId(id)?.version ?? version) < version) cache?.forget(id);
+  }
+
   readonly statisticsOf = (table: TableDescriptor): TableStatistics | undefined =>
     this.first.catalogCache.statisticsOf(table);
 

@@ -4,6 +4,7 @@ import type { Backups } from '../../../src/base/kv/backups.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { CoordServices } from '../../coord/coord-services.ts';
+import type { WatchFeeds } from '../../coord/watch/watch-feeds.ts';
 import type { ObjectIds } from '../../ddl/object-ids.ts';
 import type { LeaderRunBackoff } from '../run/row-program.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
@@ -64,6 +65,7 @@ export interface SharedState {
   readonly objectIds: ObjectIds;
   readonly notifications: NotificationQueue;
   readonly coord: CoordServices;
+  readonly watchFeeds: WatchFeeds;
   readonly planner: StatementPlanner;
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;

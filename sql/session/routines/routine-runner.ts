@@ -50,6 +50,7 @@ import { coordFunction } from '../coord/all-functions.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import { isStatementError } from '../../exec/triggers/trigger-host.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -135,11 +136,16 @@ export class RoutineRunner implements SessionRoutines {
     }
   }
 
-  call(call: RoutineCall, args: readonly Datum[], reads: KvReads | undefined): Datum {
+  call(
+    call: RoutineCall,
+    args: readonly Datum[],
+    reads: KvReads | undefined,
+    pastTs?: Timestamp,
+  ): Datum {
     return once(call.routine.name, () => {
       const present = call.isInPolicy === true ? this.#ctx.presentBlock() : undefined;
       return present === undefined
-        ? this.#call(call, args, reads, false)
+        ? this.#call(call, args, reads, false, pastTs)
         : this.#ctx.inBlock(present, this.#call(call, args, present.txn.view(), false));
     });
   }
@@ -168,6 +174,7 @@ export class RoutineRunner implements SessionRoutines {
     args: readonly Datum[],
     reads: KvReads | undefined,
     mayCommit: boolean,
+    pastTs?: Timestamp,
   ): Steps<Datum> {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
@@ -183,7 +190,7 @@ export class RoutineRunner implements SessionRoutines {
         this.#ctx.recorder.forbidReplay(`it called ${routine.schema}.${name}()`);
         this.#ctx.pin();
       }
-      return yield* native.run(this.#ctx, args);
+      return yield* native.run(this.#ctx, args, { types: call.types, pastTs });
     }
     const activation = activationOf(
       this,
@@ -211,6 +218,8 @@ export class RoutineRunner implements SessionRoutines {
   *#currentVersionOf(id: number, name: string): Steps<RoutineDescriptor> {
     for (;;) {
       const routine = yield* this.routine(id, 0, name);
+      if (routine.language === 'internal' && coordFunction(routine.body).isUnfenced === true)
+        return routine;
       try {
         yield* this.checkSchemaFence(routine);
         return routine;

@@ -9,6 +9,7 @@ import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { RoutineHost } from '../../routines/host.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 
 /** Implemented by `RoutineRunner`. */
@@ -26,9 +27,14 @@ export interface SessionRoutines extends RoutineHost {
   around<T>(changing: readonly TableDescriptor[], statement: Steps<T>): Steps<T>;
   /**
    * Calls a routine from an expression. `reads` is the view of the data that the calling statement reads. A
-   * set-returning function returns its rows as an array.
+   * set-returning function returns its rows as an array. `pastTs` is the time of the call's AS OF SYSTEM TIME clause.
    */
-  call(call: RoutineCall, args: readonly Datum[], reads: KvReads | undefined): Datum;
+  call(
+    call: RoutineCall,
+    args: readonly Datum[],
+    reads: KvReads | undefined,
+    pastTs?: Timestamp,
+  ): Datum;
   /** Runs a built-in function that executes queries, from within an expression. */
   withQueries<T>(work: () => QueryingWork<T>, reads: KvReads | undefined): T;
   /**

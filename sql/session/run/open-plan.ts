@@ -52,7 +52,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const evalContext = new SessionEvalContext(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });
-  execution.past = past?.all;
+  execution.past = evalContext.past = past?.all;
   execution.hold = opening.hold;
   const isWrittenBeside =
     plan.hasChangesWithin ||

@@ -129,6 +129,7 @@ export class PipelinedPoints {
       // counts.
       if (each.value || i === 0) leaderRuns.note(write, each.value);
       if (!each.value) return undefined;
+      ctx.noteCommit(must(programs[i]).commitTs);
       ctx.shared.changes.add(write.table.tableId, 1);
       return { tag: write.tag(1), row: columns && sent[i]?.row };
     });

@@ -155,6 +155,7 @@ export class PointRunner {
       const isDone =
         write !== undefined && (yield* wait(kv.runAtLeader(write.program, ctx.signal)));
       if (row.mayBeValid) leaderRuns.note(planned, isDone);
+      if (isDone) ctx.noteCommit(write.program.commitTs);
       if (isDone) return yield* wait(this.#changed('row at its leader', call, write.row, sink));
     }
     return yield* wait(this.#runAsTransaction(call, row, sink));
@@ -168,6 +169,7 @@ export class PointRunner {
     return thenMaybe(kv.runAtLeader(sent, ctx.signal), (isDone) => {
       leaderRuns.note(program, isDone);
       if (!isDone) return this.#runAsTransaction(call, program, sink);
+      ctx.noteCommit(sent.commitTs);
       return this.#changed('row at its leader', call, sent.row, sink);
     });
   }
@@ -300,7 +302,11 @@ export class PointRunner {
 
 function commit(ctx: SessionContext, block: TransactionBlock): MaybePromise<void> {
   if (block.hasUnchecked || block.name !== undefined) return run(commitBlock(ctx));
-  return thenMaybe(block.txn.commit(), () => endCommitted(ctx, block));
+  const { hasWrites } = block.txn;
+  return thenMaybe(block.txn.commit(), (ts) => {
+    if (hasWrites) ctx.noteCommit(ts);
+    endCommitted(ctx, block);
+  });
 }
 
 /** Sends the statement's row, if it has result columns, and its command tag. */

@@ -17,6 +17,7 @@ import { ByteDecodeError, ByteReader, ByteWriter } from '../../../src/base/bytes
 import { CheckedWrites, WriteRecorder } from '../../../src/base/kv/checked-writes.ts';
 import type { KvTxn, RowProgram, TableFence } from '../../../src/base/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Execution } from '../../plan/execution.ts';
@@ -86,6 +87,7 @@ export class SentProgram implements RowProgram, LeaderWrite {
   readonly hasResult: boolean;
   /** The RETURNING row of the latest run, here or at the leader. Only the latest run can commit. */
   row: Row = NO_ROW;
+  commitTs = TS_ZERO;
   readonly #parts: ProgramParts;
   #runs = 0;
 
@@ -96,8 +98,12 @@ export class SentProgram implements RowProgram, LeaderWrite {
     this.#parts = parts;
   }
 
-  get program(): RowProgram {
+  get program(): LeaderWrite['program'] {
     return this;
+  }
+
+  onCommitted(ts: Timestamp): void {
+    this.commitTs = ts;
   }
 
   run(txn: KvTxn): MaybePromise<boolean> {
@@ -132,9 +138,9 @@ export class SentProgram implements RowProgram, LeaderWrite {
   }
 }
 
-/** A write that is ready to be sent to its leader. `row` is the RETURNING row once the write has committed. */
+/** A write that is ready to be sent to its leader. `commitTs` and the RETURNING row are set once it has committed. */
 export interface LeaderWrite {
-  readonly program: RowProgram;
+  readonly program: RowProgram & { readonly commitTs: Timestamp };
   readonly row: Row;
 }
 

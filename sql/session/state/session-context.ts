@@ -92,6 +92,9 @@ export interface SessionContext {
   readonly recorder: StatementRecorder;
   /** Undefined in a session without a client. */
   readonly replayer: BlockReplayer | undefined;
+  /** The timestamp of the session's last commit that wrote something. */
+  readonly lastCommitTs: Timestamp | undefined;
+  noteCommit(ts: Timestamp): void;
   /** Begins a transaction block and makes it the current one. The caller must end any block that it replaces. */
   beginBlock(isExplicit: boolean, options?: NewBlock): TransactionBlock;
   /** Returns the current transaction block, after beginning an implicit one if there is none. */
@@ -120,6 +123,8 @@ export interface SessionContext {
   readonly signal: AbortSignal;
   /** Cancelled when the client has closed its side of the connection. It may still read the results. */
   readonly inputEnd: Cancellation;
+  /** Aborted when the connection is about to close. A long poll then returns early, without an error. */
+  readonly closing: AbortSignal;
   /** Sends a notice, unless `client_min_messages` suppresses it. */
   notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void;
   /** Sends a warning to the client, for code that has no sink of its own, such as an expression. */

@@ -3,6 +3,7 @@
  * All other code has the interface, through which no field can be assigned.
  */
 import { Cancellation } from '../../../src/base/cancellation.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
 import { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -85,6 +86,7 @@ export class SessionState implements SessionContext {
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
   };
   indexBuild: IndexProgress | undefined;
+  lastCommitTs: Timestamp | undefined;
   readonly startedMs: number;
   random: SeededRandom | undefined;
   readonly inputEnd = new Cancellation();
@@ -110,6 +112,7 @@ export class SessionState implements SessionContext {
   #ctids: CtidNumbers | undefined;
   #ownSequences: SequenceAllocator | undefined;
   #abort = new AbortController();
+  readonly #closing = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The most recently cached roles. */
   #roles: RolesDescriptor;
@@ -201,6 +204,18 @@ export class SessionState implements SessionContext {
 
   abort(reason: unknown): void {
     this.#abort.abort(reason);
+  }
+
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  prepareToClose(): void {
+    this.#closing.abort();
+  }
+
+  noteCommit(ts: Timestamp): void {
+    this.lastCommitTs = ts;
   }
 
   /** Replaces an aborted signal with a new one. Call this after the aborted work has ended. */

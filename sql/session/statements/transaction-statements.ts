@@ -262,7 +262,9 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       beforeNotify = block.txn.mark();
       yield* ctx.notifications.beforeCommit(block.txn);
     }
-    yield* wait(block.txn.commit(log !== undefined));
+    const { hasWrites } = block.txn;
+    const ts = yield* wait(block.txn.commit(log !== undefined));
+    if (hasWrites) ctx.noteCommit(ts);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;
   } catch (error) {

@@ -242,6 +242,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.readCount;
   }
 
+  takeSnapshot(): MaybePromise<Timestamp> {
+    return this.#txn.takeSnapshot();
+  }
+
   pinSnapshot(): MaybePromise<Timestamp> {
     return this.#txn.pinSnapshot();
   }

@@ -75,6 +75,8 @@ export class TransactionBlock {
   number: bigint | undefined;
   /** Set by `coord.name_transaction()`. Neither a rollback to a savepoint nor a replay removes it. */
   name: TransactionName | undefined;
+  /** The last result of `coord.revision()`. Once there is one, the block's reads take no reservations. */
+  revision: Timestamp | undefined;
   /** The snapshot that other transactions can import until this one ends. */
   exported: ExportedSnapshot | undefined;
   /** IDs of the routines whose cached version has been confirmed as the newest during this block. */

@@ -159,6 +159,7 @@ export class Connection {
    */
   terminateWhenIdle(error: SqlError): void {
     this.#pendingTermination = error;
+    this.#session?.prepareToClose?.();
     if (!this.#isHandling) this.#pump();
   }
 

@@ -12,6 +12,7 @@ import { ByteReader, ByteWriter } from '../bytes.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import { isPromise } from '../maybe-promise.ts';
 import type { Key } from '../span.ts';
+import { TS_ZERO, type Timestamp } from '../timestamp.ts';
 import type { FencedKey, KvTxn, LockedRow, RowProgram, TableFence } from './kv-client.ts';
 import { KvError } from './kv-errors.ts';
 import { ProgramTxn, notInProgram } from './program-txn.ts';
@@ -77,6 +78,7 @@ export class WriteRecorder extends ProgramTxn implements KvTxn, Recorded {
 export class CheckedWrites implements RowProgram {
   readonly table: TableFence;
   readonly lockTimeoutMs: number;
+  commitTs = TS_ZERO;
   readonly #recorded: Recorded;
 
   constructor(recorded: Recorded, lockTimeoutMs: number) {
@@ -108,6 +110,10 @@ export class CheckedWrites implements RowProgram {
       if (error instanceof KvError) return false;
       throw error;
     }
+  }
+
+  onCommitted(ts: Timestamp): void {
+    this.commitTs = ts;
   }
 
   /** A call that has to wait abandons the run, so a promise is only passed on. */

@@ -99,6 +99,10 @@ export function fenceKey(tableId: number, rangeStart: Key): Key {
  * key.
  */
 export function isFenceKey(key: Key, rangeStart: Key): boolean {
-  // A table prefix is exactly 0x10, a length byte and the id. Row keys are longer.
-  return key === rangeStart || key.length === 2 + key.charCodeAt(1);
+  return key === rangeStart || isTablePrefix(key);
+}
+
+/** A table prefix is exactly 0x10, a length byte and the id. The other keys of the table are longer. */
+export function isTablePrefix(key: Key): boolean {
+  return key.length === 2 + key.charCodeAt(1);
 }

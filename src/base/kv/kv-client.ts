@@ -391,6 +391,8 @@ export interface SessionTxn extends KvTxn {
   readonly hasWrites: boolean;
   /** Undefined until the transaction's first read. */
   readonly snapshotTs: Timestamp | undefined;
+  /** Takes the snapshot if there is none yet, and returns its timestamp. It can still advance. */
+  takeSnapshot(): MaybePromise<Timestamp>;
   /**
    * Takes the snapshot if there is none yet, and keeps it from advancing, so that other transactions can share it
    * through `asOf`. A call that would have to advance it throws `conflict`, except that `lockTable` in `key share` mode

@@ -18,6 +18,8 @@ export interface FeedOptions {
   readonly after: Timestamp;
   /** Whether changes carry the value that they replaced. */
   readonly wantsOld?: boolean;
+  /** Whether a schema change of a table whose prefix lies in the spans is delivered, as a change of that prefix. */
+  readonly wantsFences?: boolean;
   /**
    * A prompt feed delivers a commit within a few round trips, by closing timestamps on demand (FEED-2). Any other feed
    * is about a second behind, and adds almost no messages.
@@ -27,7 +29,7 @@ export interface FeedOptions {
   readonly signal: AbortSignal;
 }
 
-/** The net change of one key in one transaction. Schema fences are not changes. */
+/** The net change of one key in one transaction. Schema fences are changes only with `wantsFences`. */
 export interface FeedChange {
   readonly key: Key;
   /** The commit timestamp. */
@@ -59,6 +61,8 @@ export interface KvFeed {
    * needs have been collected, `cancelled`, or a `ScratchError`. The feed is unusable after an error.
    */
   next(): Promise<FeedBatch>;
+  /** Makes a prompt feed reach `ts` within a few round trips, even without a change. `ts` must be published. */
+  resolveSoon(ts: Timestamp): void;
   /** Returns the span that keeps the resolved timestamp from rising, if it has done so for several seconds. */
   stalledAt(): Span | undefined;
   /** Frees the feed's memory and scratch files. */

@@ -1,11 +1,17 @@
 /** The feeds that a `SharedFeed` can share, and what it needs to open them. */
 import type { MaybePromise } from '../../maybe-promise.ts';
-import type { Key, Span } from '../../span.ts';
+import { spanContains, type Key, type Span } from '../../span.ts';
 import type { Timestamp } from '../../timestamp.ts';
 
 export interface KeyedChange {
   readonly key: Key;
   readonly ts: Timestamp;
+  /** True for a change that every subscriber gets, whatever its span. */
+  readonly isForAll?: boolean;
+}
+
+export function concerns(change: KeyedChange, span: Span): boolean {
+  return change.isForAll === true || spanContains(span, change.key);
 }
 
 /** Like `FeedBatch`: changes above `resolved` belong to one large transaction, which continues in the next batch. */

@@ -5,7 +5,7 @@
 import { must } from '../../assert.ts';
 import { keyAfter, spanContains, type Key, type Span } from '../../span.ts';
 import { maxTimestamp, TS_MAX, type Timestamp } from '../../timestamp.ts';
-import type { ChangeBatch, KeyedChange, SourcePorts } from './change-source.ts';
+import { concerns, type ChangeBatch, type KeyedChange, type SourcePorts } from './change-source.ts';
 
 export interface Waiter {
   readonly span: Span;
@@ -49,7 +49,7 @@ export class FeedBuffer<C extends KeyedChange> {
     for (let at = this.#firstAbove(after); at < this.#changes.length; at++) {
       const change = must(this.#changes[at]);
       if (change.ts > this.resolved) break;
-      if (spanContains(span, change.key)) changes.push(change);
+      if (concerns(change, span)) changes.push(change);
     }
     return { changes, resolved: maxTimestamp(after, this.resolved) };
   }
@@ -101,9 +101,10 @@ export class FeedBuffer<C extends KeyedChange> {
     }
     this.resolved = maxTimestamp(before, resolved);
     for (let at = this.#firstAbove(before); at < this.#changes.length; at++) {
-      const { key, ts } = must(this.#changes[at]);
+      const { key, ts, isForAll } = must(this.#changes[at]);
       if (ts > this.resolved) break;
-      this.#wakeWaitersFor(key, before);
+      if (isForAll === true) this.#wakeAll(before);
+      else this.#wakeWaitersFor(key, before);
     }
     for (const waiter of this.#byTime) if (waiter.wakeTs <= this.resolved) this.wake(waiter);
     if (this.#bytes > this.#ports.bufferBytes) this.#evict();

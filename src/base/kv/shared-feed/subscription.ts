@@ -1,9 +1,10 @@
 /** One subscriber's position in a shared feed. It reads from the shared buffer, or from a private feed while behind. */
 import type { Slots } from '../../slots.ts';
-import { spanContains, type Span } from '../../span.ts';
+import type { Span } from '../../span.ts';
 import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../timestamp.ts';
 import { KvError } from '../kv-errors.ts';
 import type { ChangeBatch, ChangeSource, KeyedChange, SourcePorts } from './change-source.ts';
+import { concerns } from './change-source.ts';
 import type { FeedBuffer, Waiter } from './feed-buffer.ts';
 import { PrivateFeed } from './private-feed.ts';
 
@@ -35,6 +36,11 @@ export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
     this.#host = host;
     this.#span = span;
     this.#position = after;
+  }
+
+  /** Whether the subscription last read from a private feed, which is still open. */
+  get isBehind(): boolean {
+    return this.#private?.isOpen === true;
   }
 
   /**
@@ -88,7 +94,7 @@ export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
     }
     const batch = this.#private.take();
     if (batch === undefined) return undefined;
-    const inSpan = batch.changes.filter(({ key }) => spanContains(this.#span, key));
+    const inSpan = batch.changes.filter((change) => concerns(change, this.#span));
     const changes = inSpan.slice(this.#toSkip);
     this.#toSkip -= inSpan.length - changes.length;
     this.#position = maxTimestamp(this.#position, batch.resolved);

@@ -1,0 +1,126 @@
+/**
+ * `coord.watch`: a long poll for the changes of some tables. The call reads from the node's feed of those tables, and
+ * not in the session's transaction, so it holds no snapshot and no locks while it waits.
+ */
+import { must } from '../../../../src/base/assert.ts';
+import { untilAborted } from '../../../../src/base/cancellation.ts';
+import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import { wait, type Steps } from '../../../../src/base/steps.ts';
+import { addMs, TS_ZERO, type Timestamp } from '../../../../src/base/timestamp.ts';
+import type { WatchCursor } from '../../../coord/watch/watch-cursor.ts';
+import { cannotResume, tableDropped } from '../../../coord/watch/watch-errors.ts';
+import { Yielder } from '../../../exec/operator.ts';
+import { listArray } from '../../../types/arrays/array.ts';
+import type { Datum } from '../../../types/datum.ts';
+import type { SessionContext, SessionWith } from '../../state/session-context.ts';
+import type { CoordFunction } from '../coord-function.ts';
+import { readableColumns, requireOwnTransaction, requireWatchable } from './watch-access.ts';
+import type { Argument, NamedTable } from './watch-arguments.ts';
+import { invalid, prefixOfArgument, tablesOfArgument, timeoutMsOf } from './watch-arguments.ts';
+import { RESULT_COLUMNS, resolvedRow, rowOfEvent, type TableOutput } from './watch-rows.ts';
+
+/** The longest time for which a call with a shorter timeout waits for the commits that preceded it. */
+const CATCH_UP_MS = 5000;
+/** A revision from another node can be slightly ahead of the clock. One that is further ahead is a mistake. */
+const AHEAD_MAX_MS = 60_000;
+
+export const WATCH_FUNCTION: CoordFunction = {
+  symbol: 'watch',
+  declaration:
+    `watch(tables "any", after bigint DEFAULT NULL, timeout "any" DEFAULT '30 s'::text, ` +
+    `prefix "any" DEFAULT NULL::text) RETURNS TABLE (${RESULT_COLUMNS})`,
+  isUnfenced: true,
+  *run(ctx, args, { types }) {
+    requireOwnTransaction(ctx.ensureBlock());
+    const argument = (i: number): Argument => ({ type: must(types[i]), value: args[i] ?? null });
+    const { evalContext } = ctx.routines;
+    const timeoutMs = timeoutMsOf(argument(2), evalContext);
+    const tables = yield* tablesOfArgument(ctx, argument(0), evalContext);
+    const prefixes = new Map(
+      tables.map(({ table }) => [table.id, prefixOfArgument(table, argument(3), evalContext)]),
+    );
+    const after = yield* positionOf(ctx, argument(1).value as bigint | null);
+    const feed = ctx.shared.watchFeeds.feedOf(ctx.shared.catalogCache.database, [
+      ...prefixes.keys(),
+    ]);
+    const cursor = feed.acquire(prefixes, after);
+    let rows: Datum[] | undefined;
+    try {
+      yield* wait(feed.requireTablesAt(after, ctx.signal));
+      yield* poll(ctx, cursor, timeoutMs);
+      rows = yield* takeRows(ctx, cursor, tables);
+      return listArray(rows);
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'too_old') throw error;
+      throw cannotResume(after, 'The changes after it are older than --history.');
+    } finally {
+      feed.release(cursor, rows !== undefined);
+    }
+  },
+};
+
+type ClockContext = SessionWith<'signal' | 'shared.kv'>;
+
+function* positionOf(ctx: ClockContext, after: bigint | null): Steps<Timestamp> {
+  if (after === null) return yield* currentRevision(ctx);
+  if (after < 0n) throw invalid('argument "after" must not be negative');
+  if (after > ctx.shared.kv.now() && after > addMs(yield* currentRevision(ctx), AHEAD_MAX_MS)) {
+    throw invalid(
+      `revision ${after} is in the future`,
+      'Pass the result of coord.revision(), or the revision of the last row of the previous call.',
+    );
+  }
+  return Number(after) as Timestamp;
+}
+
+/** Returns a published timestamp. Every earlier commit is at or below it, and every later commit above it. */
+function* currentRevision({ shared: { kv }, signal }: ClockContext): Steps<Timestamp> {
+  const txn = kv.begin({ txnMaxBytes: 0, signal });
+  const publish = async (): Promise<Timestamp> => {
+    const ts = await txn.takeSnapshot();
+    await kv.advanceClock(ts);
+    return ts;
+  };
+  try {
+    return yield* wait(untilAborted(publish(), signal));
+  } finally {
+    txn.rollback();
+  }
+}
+
+function* poll(ctx: SessionContext, cursor: WatchCursor, timeoutMs: number): Steps<void> {
+  const signals = [ctx.signal, ctx.closing];
+  if (timeoutMs > 0) {
+    // A session's own commits are worth the short wait, because it expects to see them.
+    const dueTs = ctx.lastCommitTs ?? TS_ZERO;
+    yield* wait(cursor.wait({ dueTs, needsEvents: true, timeoutMs, signals }));
+    ctx.signal.throwIfAborted();
+    if (cursor.hasRevision || timeoutMs >= CATCH_UP_MS || ctx.closing.aborted) return;
+  }
+  const dueTs = yield* currentRevision(ctx);
+  yield* wait(cursor.wait({ dueTs, needsEvents: false, timeoutMs: CATCH_UP_MS, signals }));
+  ctx.signal.throwIfAborted();
+}
+
+/** Checks the privileges again, because they may have changed during the wait, and returns the call's result. */
+function* takeRows(
+  ctx: SessionContext,
+  cursor: WatchCursor,
+  tables: readonly NamedTable[],
+): Steps<Datum[]> {
+  const { catalog } = ctx.ensureBlock();
+  const { format } = ctx.settings.config;
+  const outputs = new Map<number, TableOutput>();
+  for (const { table, shownName } of tables) {
+    const newest = yield* catalog.newestById(table.id);
+    if (newest?.kind !== 'table') throw tableDropped(table.name);
+    const readable = readableColumns(ctx, requireWatchable(ctx, newest));
+    outputs.set(table.id, { shownName, readable, format });
+  }
+  const rows: Datum[] = [];
+  yield* new Yielder(ctx).each(cursor.take(), (event) => {
+    rows.push(rowOfEvent(event, must(outputs.get(event.table.id))));
+  });
+  rows.push(resolvedRow(cursor.position));
+  return rows;
+}
