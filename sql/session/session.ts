@@ -64,6 +64,7 @@ import { Replayer } from './conflicts/replay.ts';
 import { explainConflict, cacheConflictTable } from './conflicts/conflict-message.ts';
 import { isSerializationFailure } from './conflicts/conflict-site.ts';
 import { recordConflict } from './stats/record-conflict.ts';
+import { checkTokensWhileIdle } from './coord/idle-token-check.ts';
 import { blameStaleToken } from './coord/stale-tokens.ts';
 import { attachAdvisor } from './conflicts/statement-advisor.ts';
 import { Yielder } from '../exec/operator.ts';
@@ -85,6 +86,7 @@ export class QuorateSession implements Session {
   #isRunning = false;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
+  #tokenCheck: SessionTimer | undefined;
   /** The statement timeout of a single-row route. It keeps running if the statement starts over on another route. */
   #pointTimer: SessionTimer | undefined;
 
@@ -297,7 +299,7 @@ export class QuorateSession implements Session {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#ctx.shared.sessions.delete(this.#ctx.options.processId);
-    this.#idleTimer?.cancel();
+    this.#stopIdleTimers();
     this.#ctx.abort(new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the connection is closed'));
     // A running message will see the signal and stop, but its transaction is rolled back here without waiting for that.
     abandonBlock(this.#ctx);
@@ -337,8 +339,7 @@ export class QuorateSession implements Session {
   #begin(): void {
     if (this.#ctx.advisory.isInUse) this.#ctx.shared.kv.checkAdvisoryLocks();
     if (this.#isClosed) throw new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the session is closed');
-    this.#idleTimer?.cancel();
-    this.#idleTimer = undefined;
+    this.#stopIdleTimers();
     this.#isRunning = true;
   }
 
@@ -507,7 +508,8 @@ export class QuorateSession implements Session {
     const ctx = this.#ctx;
     const traits = statementKind(job.parsed.statement.kind);
     ctx.shared.env.counters.sqlStatements++;
-    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock) throw inFailedTransaction();
+    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
+      throw ctx.block.abortedBy ?? inFailedTransaction();
     const { start, end } = job.parsed;
     const statement = new BlockStatement(ctx.settings.config.clientUser, job.text, start, end);
     ctx.statement = statement;
@@ -582,7 +584,9 @@ export class QuorateSession implements Session {
   *#endImplicit(): Steps<void> {
     // Declared cursors stay open here, because those declared WITH HOLD must outlive the commit.
     this.#ctx.portals.closeIdle(({ declared }) => declared === undefined);
-    if (this.#ctx.block?.isFailed === true) abandonBlock(this.#ctx);
+    const { block } = this.#ctx;
+    if (block?.abortedBy !== undefined) throw block.abortedBy;
+    if (block?.isFailed === true) abandonBlock(this.#ctx);
     else yield* commitBlock(this.#ctx);
   }
 
@@ -622,8 +626,15 @@ export class QuorateSession implements Session {
     this.#pointTimer = undefined;
   }
 
+  #stopIdleTimers(): void {
+    this.#idleTimer?.cancel();
+    this.#tokenCheck?.cancel();
+    this.#idleTimer = this.#tokenCheck = undefined;
+  }
+
   #armIdleTimer(): void {
     if (this.#isClosed || this.#idleTimer !== undefined) return;
+    this.#tokenCheck ??= checkTokensWhileIdle(this.#ctx, this.#ctx.block);
     const { idleInTransactionTimeoutMs, idleSessionTimeoutMs } = this.#ctx.settings.config;
     const isInBlock = this.status !== 'I';
     const timeoutMs = isInBlock ? idleInTransactionTimeoutMs : idleSessionTimeoutMs;

@@ -71,6 +71,25 @@ describe('a holder that pauses before COMMIT', () => {
     expect(await valueOf(successor, rows)).toBe(String(id + 1));
   });
 
+  it.each([
+    [60, ['COMMIT'], ['55Q01']],
+    [62, ['SELECT 1', 'ROLLBACK TO s', 'COMMIT'], ['55Q01', '55Q01', '55Q01']],
+    [64, ['ROLLBACK'], ['ROLLBACK']],
+  ])('does not keep its successor from row %i, and then runs %j', async (id, late, said) => {
+    const upsert = (n: number, { fence }: Grant) =>
+      `INSERT INTO invoices SELECT ${id}, ${n} WHERE ${fence} ON CONFLICT (id) DO UPDATE SET n = ${n}`;
+    const first = await acquire(holder, '2 s');
+    await run(holder, upsert(1, first));
+    await run(holder, `BEGIN; ${upsert(2, first)}; SAVEPOINT s`);
+    const next = await acquire(successor);
+    await run(successor, "SET lock_timeout = '1 s'");
+    expect(await run(successor, upsert(3, next))).toBe('INSERT 0 1');
+    await run(successor, 'RESET lock_timeout');
+    expect(await setting.all(holder, late)).toEqual(said);
+    expect(await valueOf(holder, `n FROM invoices WHERE id = ${id}`)).toBe('3');
+    await run(successor, revoke(next));
+  });
+
   it('does write if the token is checked only at the statement', async () => {
     expect(await withBroken('COORD-3', () => lateCommit(30, 'on'))).toBe('COMMIT');
   });

@@ -35,15 +35,21 @@ export function* blameStaleToken(
   error: unknown,
 ): Steps<unknown> {
   if (tokens === undefined || !isSerializationFailure(fromKv(error))) return error;
+  const stale = yield* findStaleToken(ctx, tokens);
+  return stale === undefined ? error : staleToken(stale);
+}
+
+/** Returns a token whose grant is gone. A grant that cannot be read counts as current, and COMMIT still checks it. */
+export function* findStaleToken(
+  ctx: ReadingContext,
+  tokens: FencingTokens,
+): Steps<FencingToken | undefined> {
   try {
-    for (const token of tokens.checked()) {
-      if (!(yield* isGrantedNow(ctx, token))) return staleToken(token);
-    }
+    for (const token of tokens.checked()) if (!(yield* isGrantedNow(ctx, token))) return token;
   } catch (failure) {
-    // The transaction has failed either way, and its retry finds out whether the token is stale.
     if (!(failure instanceof KvError)) throw failure;
   }
-  return error;
+  return undefined;
 }
 
 /** Reads the grant outside the transaction. A latest read waits for a release that is still committing. */

@@ -76,7 +76,7 @@ export function checkFailed(
 ): void {
   if (ctx.block?.isFailed !== true) return;
   if (parsed === undefined || !statementKind(parsed.statement.kind).isAllowedInFailedBlock) {
-    throw inFailedTransaction();
+    throw ctx.block.abortedBy ?? inFailedTransaction();
   }
 }
 

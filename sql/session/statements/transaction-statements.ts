@@ -108,7 +108,11 @@ export function* commit(ctx: SessionContext, statement: Commit, sink: ResultSink
     if (block !== undefined) yield* commitBlock(ctx);
     return 'COMMIT';
   }
-  const { isFailed } = block;
+  const { isFailed, abortedBy } = block;
+  if (abortedBy !== undefined) {
+    yield* rollBackAndWait(ctx);
+    throw abortedBy;
+  }
   const next = statement.andChain ? modesForChain(ctx, block) : undefined;
   yield* isFailed ? rollBackAndWait(ctx) : commitBlock(ctx);
   if (next !== undefined) beginChained(ctx, next);

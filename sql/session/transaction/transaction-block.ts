@@ -53,6 +53,8 @@ export class TransactionBlock {
   isExplicit: boolean;
   isReadOnly: boolean;
   isFailed = false;
+  /** Set by `abort`. Every later statement except ROLLBACK fails with this error, including COMMIT. */
+  abortedBy: SqlError | undefined;
   /**
    * True while only statements that read no data have run, such as BEGIN, SET, SHOW and SAVEPOINT. Such a block can be
    * restarted without the client noticing.
@@ -248,6 +250,13 @@ export class TransactionBlock {
     }
   }
 
+  /** Fails the whole block while its session is idle, so that the client has not seen an error yet. */
+  abort(error: SqlError): void {
+    this.abortedBy = error;
+    this.#dropSavepoints(0);
+    this.fail();
+  }
+
   rollback(): void {
     this.exported = undefined;
     this.txn.rollback();
@@ -368,6 +377,7 @@ export class TransactionBlock {
   #mustFind(name: string): number {
     const index = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
     if (index >= 0) return index;
+    if (this.abortedBy !== undefined) throw this.abortedBy;
     throw new SqlError(
       SQLSTATE.INVALID_SAVEPOINT_SPECIFICATION,
       `savepoint "${name}" does not exist`,
