@@ -2,6 +2,7 @@
  * The tables of the `coord` extension. Its functions and the etcd server read and write their rows directly, by the
  * positions of the columns, so the extension does not allow them to be altered.
  */
+import { LOADED_LEASES_TRIGGER } from './leases/loaded-leases.ts';
 
 export const COORD = 'coord';
 
@@ -117,16 +118,17 @@ export const COORD_TABLES = [
   LEASE_TABLES,
   KEY_TABLES,
   LOCK_TABLES,
+  LOADED_LEASES_TRIGGER,
 ].join('');
 
 /**
  * The tables whose rows pg_dump includes, each with the condition that selects them. No lease survives a dump, so locks
  * and the keys that have a lease are left out. The leases are included only because users' rows may reference them.
+ * `kv_state` describes the history of the keys, which a dump does not have.
  */
 export const DUMPED_TABLES: readonly (readonly [CoordTableName, string])[] = [
   ['counters', ''],
   ['outcomes', 'WHERE owner::pg_catalog.oid IN (SELECT oid FROM pg_catalog.pg_roles)'],
   ['leases', ''],
-  ['kv_state', ''],
   ['kv', 'WHERE lease IS NULL'],
 ];

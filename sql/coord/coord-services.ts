@@ -7,4 +7,6 @@ export interface CoordServices {
   database(databaseOid: number): CoordDatabase;
   leasesOf(databaseOid: number): DatabaseLeases;
   locksOf(databaseOid: number): DatabaseLocks;
+  /** Schedules a sweep of `coord.outcomes`. */
+  noteOutcomeWrite(databaseOid: number): void;
 }

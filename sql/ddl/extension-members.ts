@@ -5,10 +5,12 @@
  * Every new version of a descriptor is compared with the old one, so no statement needs a check of its own. Only the
  * fields listed here may differ. The dependency graph prevents a member from being dropped.
  */
+import type { Steps } from '../../src/base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { fencedBy } from '../catalog/tables/fenced-by.ts';
+import { isLeaseTable } from '../catalog/tables/lease-table.ts';
 import { COORD } from '../coord/coord-schema.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import { notSupported } from '../errors/sql-error.ts';
@@ -35,7 +37,9 @@ const CHANGEABLE: ReadonlySet<string> = new Set([
   'nextIndexId',
 ]);
 
-export function isScriptMember(object: Descriptor | undefined): object is Member {
+export function isScriptMember(
+  object: Descriptor | undefined,
+): object is Member & { readonly extensionOid: number } {
   const mayBelong = object?.kind === 'table' || object?.kind === 'routine';
   return mayBelong && object.extensionOid !== undefined;
 }
@@ -52,7 +56,7 @@ export function checkMemberChange(before: Descriptor | undefined, after: Descrip
   const name = `${before.schema}.${before.name}`;
   if (!isScriptMember(after) || definitionOf(before) !== definitionOf(after))
     throw cannotChange(`${before.kind === 'table' ? 'table' : before.word} ${name}`);
-  if (before.kind !== 'table' || after.kind !== 'table' || before.name === 'leases') return;
+  if (before.kind !== 'table' || after.kind !== 'table' || isLeaseTable(before)) return;
   const known = new Set(before.referencedBy?.map(({ tableId }) => tableId));
   if (after.referencedBy?.some(({ tableId }) => !known.has(tableId)) !== true) return;
   throw notSupported(
@@ -76,12 +80,12 @@ function cannotChange(object: string): SqlError {
 
 function definitionOf(member: Member): string {
   if (member.kind === 'routine') return canonical(member);
-  const { indexes, parameters, triggers, referencedBy, ignoresForeignKeys } = member;
+  const { indexes, triggers, referencedBy, ignoresForeignKeys } = member;
   return canonical({
     ...member,
     // REINDEX gives an index a new id.
     indexes: indexes.map((index) => ({ ...index, id: undefined })),
-    parameters: { fence: parameters?.['fenced_by'] },
+    parameters: { fence: fencedBy(member) },
     // A data-only dump may run DISABLE TRIGGER ALL, which is harmless if it disables no action.
     ignoresForeignKeys: (triggers ?? referencedBy) && ignoresForeignKeys,
   });

@@ -43,6 +43,8 @@ export interface LiftedStatement {
 /** Longer statements are usually bulk operations that do not repeat, so they are not lifted. */
 const TEXT_LENGTH_MAX = 8192;
 const VALUES_MAX = 64;
+/** The argument of this call is lifted, because only a lifted statement can take a single-row route. */
+const COUNTER_CALL = 'coord.next(';
 
 // Character classes.
 const OTHER = 0;
@@ -204,7 +206,10 @@ class Lifter {
     this.#at = end;
     const before = this.#before;
     this.#before = BEFORE_NAME;
-    if (start > 0 && text.charCodeAt(start - 1) === 46) return true;
+    if (start > 0 && text.charCodeAt(start - 1) === 46) {
+      if (text.endsWith(COUNTER_CALL, end + 1)) this.#before = BEFORE_LIST;
+      return true;
+    }
     if (this.#isFirstWord) return this.#firstWord(text.slice(start, end).toLowerCase());
     return this.#role(this.#roleOf(hash, start, end), before);
   }

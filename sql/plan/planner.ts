@@ -58,6 +58,7 @@ import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { explained } from './explain/explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
+import { counterPlanOf } from './points/point-counter.ts';
 import type { PointSource } from './points/point-plan.ts';
 import { commandTagPrefix, pointProject } from './points/point-plan.ts';
 import type {
@@ -153,6 +154,7 @@ function* planQuery(
 ): Work<Plan> {
   const bound = secure(ctx, query.rel);
   const parameterTypes = ctx.parameters.finish();
+  const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
   yield STAGE_ROWS;
@@ -216,6 +218,7 @@ function* planQuery(
     pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
     bufferRow: undefined,
     rowWrite: undefined,
+    ...counter,
     open: (execution) =>
       checkingViews({ views, viewsOfPolicies }, execution, () =>
         changes

@@ -4,6 +4,7 @@ import type { Steps } from '../../src/base/steps.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { referencedIndex } from '../catalog/descriptors.ts';
 import { isPartitioned, readTree } from '../catalog/partitions/inheritance-tree.ts';
+import { isLeaseTable } from '../catalog/tables/lease-table.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -12,6 +13,7 @@ import { LOADING_VERSION } from '../objects/table/indexes/unpublished-tables.ts'
 import { tableWithId } from '../objects/table/partitions/inheritance-links.ts';
 import { fullName } from '../parser/names/relation-names.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
+import { addEndedLeases } from './coord-objects.ts';
 import type { LiveObjects } from './live-objects.ts';
 import type { Restore, TableLoad } from './restore-plan.ts';
 
@@ -65,6 +67,7 @@ export class LiveForeignKeys {
       if (!this.#keys.has(key.oid) || key.isNotValidated === true) continue;
       const referenced = yield* tableWithId(editor, key.referencedTableId);
       yield* editor.lockOutWriters(referenced);
+      if (isLeaseTable(referenced)) yield* addEndedLeases(editor, loaded, key, referenced);
       const tree = isPartitioned(referenced)
         ? yield* readTree(referenced, (id) => editor.descriptor(id))
         : undefined;

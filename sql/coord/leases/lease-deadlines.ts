@@ -15,6 +15,8 @@ export interface TrackedLease {
   /** Undefined if the lease is not live, and only has to be removed. */
   readonly ttlMs: number | undefined;
   readonly isEnded: boolean;
+  /** True if a restore has inserted the lease (loaded-leases.ts). */
+  readonly isLoaded: boolean;
   /** The node has seen every write of the lease up to this timestamp. */
   readonly seenTs: Timestamp;
   readonly seenMs: number;
@@ -45,14 +47,24 @@ export class LeaseDeadlines {
 
   /** Starts the count of a lease again. */
   track(
-    { id, ttlMs, isEnded }: Pick<TrackedLease, 'id' | 'ttlMs' | 'isEnded'>,
+    { id, ttlMs, isEnded, isLoaded }: Pick<TrackedLease, 'id' | 'ttlMs' | 'isEnded' | 'isLoaded'>,
     seenTs: Timestamp,
     seenMs: number,
   ): void {
     this.forget(id);
     if (this.#slots.size === 0) this.#nextSlot = Math.floor(seenMs / SLOT_MS);
     const deadlineMs = seenMs + (ttlMs ?? 0) / CLOCK_RATE_RATIO;
-    const lease = { id, ttlMs, isEnded, seenTs, seenMs, deadlineMs, attempts: 0, slot: undefined };
+    const lease = {
+      id,
+      ttlMs,
+      isEnded,
+      isLoaded,
+      seenTs,
+      seenMs,
+      deadlineMs,
+      attempts: 0,
+      slot: undefined,
+    };
     this.#leases.set(id, lease);
     this.#counters.leasesNow++;
     this.schedule(lease, deadlineMs);

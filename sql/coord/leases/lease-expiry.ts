@@ -25,6 +25,7 @@ import { LeaseDeadlines, type TrackedLease } from './lease-deadlines.ts';
 import type { LeaseEnder, LeaseTarget } from './lease-ender.ts';
 import { isLive, readLease } from './lease-rows.ts';
 import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
+import { LOADED_TABLE_ID } from './loaded-leases.ts';
 
 const TICK_MS = 50;
 /** Another node waits this long for the leader. It waits longer while leases keep ending, up to the maximum. */
@@ -142,7 +143,7 @@ export class LeaseExpiry {
       const table = spanContains(leases.span, key) ? leases : renewals;
       const id = table.readerOf([0])({ key, value: NO_BYTES })[0] as bigint;
       const known = this.#deadlines.get(id);
-      const gone = { id, ttlMs: undefined, isEnded: false };
+      const gone = { id, ttlMs: undefined, isEnded: false, isLoaded: false };
       if (table === renewals && value !== undefined) {
         this.#renewed.add(id);
         this.#deadlines.track(known ?? gone, ts, nowMs);
@@ -152,7 +153,8 @@ export class LeaseExpiry {
       } else if (value !== undefined) {
         const lease = readLease(leases, { key, value });
         const ttlMs = isLive(leases, lease) ? lease.ttlMs : undefined;
-        this.#deadlines.track({ id, ttlMs, isEnded: lease.isEnded }, ts, nowMs);
+        const isLoaded = lease.tableId === LOADED_TABLE_ID;
+        this.#deadlines.track({ id, ttlMs, isEnded: lease.isEnded, isLoaded }, ts, nowMs);
       } else {
         this.#lastEndingMs = nowMs;
         if (this.#renewed.has(id)) this.#deadlines.track(gone, ts, nowMs);
@@ -218,7 +220,8 @@ export class LeaseExpiry {
 
   async #expire(batch: readonly TrackedLease[]): Promise<void> {
     const { database, signal, env } = this.#ports;
-    const due = batch.filter((lease) => this.#isDue(lease));
+    const isLoading = batch.some(({ isLoaded }) => isLoaded) && (await this.#ports.isLoadRunning());
+    const due = batch.filter((lease) => this.#isDue(lease) && !(isLoading && lease.isLoaded));
     if (due.length <= 1) return this.#end(due);
     const keyed = await inOwnTransaction(database, signal, (txn, tables) =>
       withKeys(txn, tables, due),

@@ -34,6 +34,8 @@ export interface LeasePorts {
   readonly signal: AbortSignal;
   /** Logs a failure of background work. */
   readonly warn: (message: string, error: unknown) => void;
+  /** Whether a session that has inserted leases is still connected (loaded-leases.ts). */
+  readonly isLoadRunning: () => Promise<boolean>;
 }
 
 /** The end of a lease deletes all its keys in one transaction. */

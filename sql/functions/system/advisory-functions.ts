@@ -19,18 +19,18 @@ function byLockName<T extends Value>(
   run: (lock: string, ctx: EvalContext) => T,
 ): FunctionEntry[] {
   return [
-    entry(name, [INT8], result, (key, ctx) => run(nameOf(key), ctx), VOLATILE),
+    entry(name, [INT8], result, (key, ctx) => run(advisoryLockName(key), ctx), VOLATILE),
     entry(
       name,
       [INT4, INT4],
       result,
-      (first, second, ctx) => run(nameOf(first, second), ctx),
+      (first, second, ctx) => run(advisoryLockName(first, second), ctx),
       VOLATILE,
     ),
   ];
 }
 
-function nameOf(first: bigint | number, second = 0): string {
+export function advisoryLockName(first: bigint | number, second = 0): string {
   const bytes = Buffer.alloc(9);
   if (typeof first === 'bigint') {
     bytes[0] = 1;

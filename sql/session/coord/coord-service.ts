@@ -1,6 +1,6 @@
 /**
- * A node's background service for the `coord` extension. Once started, it expires the leases of every database that has
- * the extension. Its other calls work without a start, and cost nothing until they are used.
+ * A node's background service for the `coord` extension. Once started, it expires leases and sweeps outcomes in every
+ * database that has the extension. Its other calls work without a start, and cost nothing until they are used.
  */
 import { cancellationOf } from '../../../src/base/cancellation.ts';
 import type { KvClient, KvTxn } from '../../../src/base/kv/kv-client.ts';
@@ -13,8 +13,11 @@ import type { CoordDatabase } from '../../coord/coord-tables.ts';
 import { DatabaseLeases } from '../../coord/leases/database-leases.ts';
 import type { CascadeOptions } from '../../coord/leases/lease-ender.ts';
 import { retrying, TXN_BYTES } from '../../coord/leases/lease-tables.ts';
+import { LOAD_LOCK_KEY } from '../../coord/leases/loaded-leases.ts';
 import { DatabaseLocks } from '../../coord/locks/database-locks.ts';
+import { OutcomeSweeper } from '../../coord/outcomes/outcome-sweeper.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import { advisoryLockName } from '../../functions/system/advisory-functions.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { knownRoles } from '../login/login.ts';
@@ -24,6 +27,7 @@ import { QuorateSession } from '../session.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionState } from '../state/session-state.ts';
 import { commitBlock } from '../statements/transaction-statements.ts';
+import { nameIn } from '../transaction/advisory-locks.ts';
 import { deleteLeases, runInternal } from './internal-statements.ts';
 
 /** The roles are normally cached, and changes are announced. This check covers a start and a lost announcement. */
@@ -45,6 +49,8 @@ export interface CoordServiceOptions {
 interface DatabaseParts {
   readonly leases: DatabaseLeases;
   readonly locks: DatabaseLocks;
+  /** Defined while the background work runs. */
+  sweeper?: OutcomeSweeper | undefined;
 }
 
 export class CoordService implements CoordServices {
@@ -98,6 +104,10 @@ export class CoordService implements CoordServices {
     return this.#partsOf(databaseOid).locks;
   }
 
+  noteOutcomeWrite(databaseOid: number): void {
+    this.#parts.get(databaseOid)?.sweeper?.noteWrite();
+  }
+
   /**
    * Runs one statement as `runInternal` does, in a transaction of its own. It is repeated after a conflict or an
    * ambiguous commit.
@@ -126,8 +136,9 @@ export class CoordService implements CoordServices {
       if (!databases.some((database) => database.oid === oid)) this.#parts.delete(oid);
     }
     for (const oid of this.#installed) {
-      const { leases, locks } = this.#partsOf(oid);
-      leases.startExpiry(() => locks.closeFeed());
+      const parts = this.#partsOf(oid);
+      parts.leases.startExpiry(() => parts.locks.closeFeed());
+      parts.sweeper ??= new OutcomeSweeper(this.database(oid), this.#ports.env);
     }
   }
 
@@ -147,12 +158,15 @@ export class CoordService implements CoordServices {
   #partsOf(oid: number): DatabaseParts {
     const known = this.#parts.get(oid);
     if (known !== undefined) return known;
-    const { env, stateOf } = this.#ports;
+    const { kv, env, stateOf } = this.#ports;
+    const loadLock = nameIn(oid, advisoryLockName(LOAD_LOCK_KEY));
     const ports = {
       database: this.database(oid),
       env,
       signal: this.#stopping.signal,
       warn: (message: string, error: unknown) => this.#options?.warn(message, error, oid),
+      isLoadRunning: async () =>
+        (await kv.listAdvisoryLocks()).some(({ name }) => name === loadLock),
     };
     const leases = new DatabaseLeases({
       ...ports,
@@ -193,9 +207,11 @@ export class CoordService implements CoordServices {
   }
 }
 
-function suspend({ leases, locks }: DatabaseParts): void {
-  leases.stopExpiry();
-  locks.closeFeed();
+function suspend(parts: DatabaseParts): void {
+  parts.leases.stopExpiry();
+  parts.locks.closeFeed();
+  parts.sweeper?.stop();
+  parts.sweeper = undefined;
 }
 
 function* cascade(

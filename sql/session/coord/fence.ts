@@ -18,7 +18,7 @@ import { FencingTokens } from '../transaction/fencing-tokens.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { CoordFunction } from './coord-function.ts';
 import { required } from './lease-functions.ts';
-import { nameArgument } from './name-argument.ts';
+import { nameArgument } from '../../coord/name-argument.ts';
 import { isGrantedNow, staleToken } from './stale-tokens.ts';
 
 export const FENCE_FUNCTION: CoordFunction = {

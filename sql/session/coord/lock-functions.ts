@@ -14,7 +14,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { CoordFunction } from './coord-function.ts';
 import { currentRole, required } from './lease-functions.ts';
-import { nameArgument } from './name-argument.ts';
+import { nameArgument } from '../../coord/name-argument.ts';
 import { requireRowAllowed, writableBlock } from './row-access.ts';
 
 const LOCK_NAME_BYTES_MAX = 1024;

@@ -42,11 +42,7 @@ export function* writeCommitted(
   }
   const micros = microsOfTimestamp(ctx.shared.kv.now());
   yield* writeOutcome(txn, outcomes, name, { outcome: 'committed', micros });
-  noteOutcomeWrite(ctx);
-}
-
-export function noteOutcomeWrite(_ctx: Context): void {
-  // SWEEPER
+  ctx.shared.coord.noteOutcomeWrite(catalog.database);
 }
 
 /** Replaces a commit's conflict with an error that is not retried, if the block's name has an outcome. */

@@ -19,8 +19,8 @@ import type { Datum } from '../../types/datum.ts';
 import { microsOfTimestamp } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { CoordFunction } from './coord-function.ts';
-import { nameArgument } from './name-argument.ts';
-import { noteOutcomeWrite, requireUndecided } from './named-commit.ts';
+import { nameArgument } from '../../coord/name-argument.ts';
+import { requireUndecided } from './named-commit.ts';
 import { writableBlock } from './row-access.ts';
 
 const ID_BYTES_MAX = 256;
@@ -116,6 +116,6 @@ function* decide(
     outcome: 'aborted',
     micros: microsOfTimestamp(now),
   });
-  noteOutcomeWrite(ctx);
+  ctx.shared.coord.noteOutcomeWrite(ctx.shared.catalogCache.database);
   return 'aborted';
 }

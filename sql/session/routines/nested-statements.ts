@@ -76,7 +76,8 @@ function* attempt(
 ): Steps<NestedRows> {
   const plan = known ?? (yield* statement.plan(true));
   checkReadOnly(ctx, plan);
-  const isChange = !plan.isReadOnly && plan.command !== 'nextval()';
+  // A query whose command is a function's name changes data only through that function.
+  const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
   if (how.hold !== undefined && plan.bufferRow !== undefined) {
     const { parameters } = statement;

@@ -280,7 +280,7 @@ function partitionedError(): SqlError {
 }
 
 /** Returns the cluster-wide name of a lock. Outside the first database, the database's OID is appended to the name. */
-function nameIn(database: number, name: string): string {
+export function nameIn(database: number, name: string): string {
   if (database === FIRST_DATABASE) return name;
   const bytes = Buffer.concat([Buffer.from(name, 'latin1'), Buffer.alloc(4)]);
   bytes.writeUInt8(LONG_NAMES + name.charCodeAt(0), 0);

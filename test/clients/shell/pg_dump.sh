@@ -37,3 +37,18 @@ pg_dump -Fc -t fenced "$1" > "$dir/fenced"
 pg_restore -j2 --clean -d "$1" "$dir/fenced"
 test "$(psql -qXAt -c "SELECT id, reloptions FROM fenced, pg_class WHERE relname = 'fenced'" "$1")" = '1|{fenced_by=billing}'
 psql -qX -c 'DROP TABLE fenced; DROP EXTENSION coord' "$1"
+
+# A dump keeps counters, outcomes, permanent keys and changed privileges. Ephemeral rows must not break their keys.
+psql -qX -v ON_ERROR_STOP=1 "$1" > "$dir/output" <<'SQL'
+DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE EXTENSION coord;
+REVOKE SELECT ON coord.counters FROM PUBLIC;
+CREATE TABLE member (n bigint DEFAULT coord.next('member'), lease bigint REFERENCES coord.leases ON DELETE CASCADE);
+INSERT INTO member (lease) VALUES (coord.grant_lease('1 h')), (NULL);
+INSERT INTO coord.kv (key, value, lease) SELECT int8send(n), '', lease FROM member;
+SELECT coord.name_transaction('dumped');
+SQL
+pg_dump -Fc "$1" > "$dir/coord"
+pg_restore -j2 --clean --exit-on-error -d "$1" "$dir/coord"
+test "$(psql -qXAt -c "SELECT coord.next('member'), coord.transaction_outcome('dumped'), count(*),
+  has_table_privilege('public', 'coord.counters', 'SELECT') FROM coord.kv" "$1")" = '3|committed|1|f'
+psql -qX -c 'DROP TABLE member; DROP EXTENSION coord' "$1"

@@ -1,7 +1,7 @@
 /** Checks the arguments that name something, such as a counter. They become part of a row's key. */
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum } from '../../types/datum.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Datum } from '../types/datum.ts';
 
 /** `what` describes the argument in messages, such as `counter name`. */
 export function nameArgument(value: Datum | undefined, what: string, bytesMax: number): string {
