@@ -272,6 +272,20 @@ export interface Applicant {
   /** Checks a cleartext password. It takes just as long if the user has no password. */
   isPassword(password: string, stretch: StretchPassword): Promise<boolean>;
   /**
+   * Returns a proof that the author of `claim` knew the password, or undefined if the password is wrong. The proof
+   * reveals nothing about the password. Every node accepts it until the password changes or expires.
+   */
+  proveClaim(
+    claim: string,
+    password: string,
+    stretch: StretchPassword,
+  ): Promise<Uint8Array | undefined>;
+  isClaimProven(claim: string, proof: Uint8Array): boolean;
+  /** The role's VALID UNTIL in Unix milliseconds. */
+  readonly passwordExpiresMs: number | undefined;
+  /** Throws the `SqlError` with which opening a session would fail, apart from the connection limits. */
+  checkLogin(database: string, mustBeRole: boolean): void;
+  /**
    * Whether the user may view the node's status. This requires a login role that is a superuser or a member of
    * `pg_monitor`.
    */

@@ -19,6 +19,7 @@ import { admit, applicantOf, databaseFor, knownRoles } from './login/login.ts';
 import { NotificationQueue } from './notifications/notification-queue.ts';
 import { initialSettings } from '../objects/role/role-settings.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { NodeMemory } from '../exec/node-memory.ts';
 import { RunQueue } from '../exec/run-queue.ts';
 import { WatchFeeds } from '../coord/watch/watch-feeds.ts';
@@ -201,6 +202,11 @@ export class SqlSessionFactory implements SessionFactory {
     const { databases } = this.#options;
     if (!isPromise(roles)) return applicantOf(this.#shared, roles, user, databases);
     return roles.then((found) => applicantOf(this.#shared, found, user, databases));
+  }
+
+  /** Returns an object that is replaced when a role or database changes, or undefined if the roles are not cached. */
+  rolesVersion(): object | undefined {
+    return this.#shared.catalogCache.byId(ROLES_ID);
   }
 
   async open(options: SessionOptions): Promise<Session> {

@@ -135,6 +135,14 @@ export const COUNTER_DESCRIPTIONS = {
       'Statements on the route "implicit transaction": a full plan in autocommit mode.',
     routeBlock: 'Statements on the route "block": a full plan in a transaction block.',
   },
+  "etcd's API": {
+    etcdCalls: 'Calls through gRPC and the JSON gateway. A stream counts once.',
+    etcdCallsFailed: 'Calls that ended with an error, except those that the client cancelled.',
+    etcdCallsNow: 'Calls in progress, including streams and lock waits.',
+    etcdConnectionsNow: 'Open connections to the etcd port.',
+    etcdWatchersNow: 'Open watches. One stream can carry many.',
+    etcdWatchEvents: 'Events sent to watches.',
+  },
   Storage: {
     memoryTableBytes:
       'Size of the memtables, which hold the changes that are not yet in a checkpoint.',

@@ -90,5 +90,12 @@ export class Counters implements AllDescribed<Counters> {
   leaseCascadeFailures = 0;
   coordLockWaits = 0;
 
+  etcdCalls = 0;
+  etcdCallsFailed = 0;
+  etcdCallsNow = 0;
+  etcdConnectionsNow = 0;
+  etcdWatchersNow = 0;
+  etcdWatchEvents = 0;
+
   logLinesDropped = 0;
 }

@@ -12,14 +12,14 @@ import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { ownedObject, privilegesOfRole, roleNamed } from '../../catalog/roles/role-privileges.ts';
 import type { Database, Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
-import { databaseNamed, databaseWithOid } from '../../catalog/roles/databases.ts';
+import { databaseNamed, databaseWithOid, rolesIn } from '../../catalog/roles/databases.ts';
 import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../../functions/system/databases.ts';
 import { newestById } from '../../catalog/store/txn-catalog.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
-import { isPassword, parseVerifier, ScramExchange } from './scram.ts';
+import { isClaimProven, isPassword, parseVerifier, proveClaim, ScramExchange } from './scram.ts';
 import type { Applicant, SessionOptions } from '../session-api.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import { microsOf } from '../session-env.ts';
@@ -101,6 +101,14 @@ export function applicantOf(
     isSuperuser: role?.isSuperuser ?? true,
     provePassword: ({ binding, isBound }) => new ScramExchange({ ...options, binding, isBound }),
     isPassword: (password, stretch) => isPassword(password, options, stretch),
+    proveClaim: (claim, password, stretch) => proveClaim(claim, password, options, stretch),
+    isClaimProven: (claim, proof) => isClaimProven(claim, proof, options),
+    passwordExpiresMs: role?.validUntil === undefined ? undefined : Number(role.validUntil) / 1000,
+    checkLogin(database, mustBeRole) {
+      // Only a SQL client falls back from its own name to the first database.
+      const { oid } = databaseFor(roles, { database, user: '' }, others);
+      requireLoginRights(rolesIn(roles, oid), { user, database, mustBeRole }, oid);
+    },
     get mayMonitor() {
       return role?.canLogin === true && (role.isSuperuser || isMemberOf('pg_monitor'));
     },
@@ -155,8 +163,27 @@ export function databaseFor(
 export function admit(
   { sessions }: Pick<SharedState, 'sessions'>,
   roles: RolesDescriptor,
-  { user, database, mustBeRole }: SessionOptions,
+  options: SessionOptions,
   { oid, connectionLimit }: Database,
+): Role | undefined {
+  const { user, database } = options;
+  const role = requireLoginRights(roles, options, oid);
+  if (role === undefined || role.isSuperuser) return role;
+  const count = [...sessions.values()].filter((session) => session.user === user).length;
+  if (role.connectionLimit >= 0 && count >= role.connectionLimit) {
+    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for role "${user}"`);
+  }
+  const others = [...sessions.values()].filter((session) => session.database === oid).length;
+  if (connectionLimit >= 0 && others >= connectionLimit) {
+    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for database "${database}"`);
+  }
+  return role;
+}
+
+function requireLoginRights(
+  roles: RolesDescriptor,
+  { user, database, mustBeRole }: Pick<SessionOptions, 'user' | 'database' | 'mustBeRole'>,
+  oid: number,
 ): Role | undefined {
   const role = roleNamed(roles, user);
   if (role === undefined) {
@@ -174,14 +201,6 @@ export function admit(
     const message = `permission denied for database "${database}"`;
     const detail = 'User does not have CONNECT privilege.';
     throw fatal(SQLSTATE.INSUFFICIENT_PRIVILEGE, message).with({ detail });
-  }
-  const count = [...sessions.values()].filter((session) => session.user === user).length;
-  if (role.connectionLimit >= 0 && count >= role.connectionLimit) {
-    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for role "${user}"`);
-  }
-  const others = [...sessions.values()].filter((session) => session.database === oid).length;
-  if (connectionLimit >= 0 && others >= connectionLimit) {
-    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for database "${database}"`);
   }
   return role;
 }

@@ -170,15 +170,58 @@ export async function isPassword(
   options: SecretOptions,
   stretch: StretchPassword,
 ): Promise<boolean> {
+  return (await clientKeyOf(password, options, stretch)) !== undefined;
+}
+
+/**
+ * Returns the client key, masked with a signature of the claim, as in SCRAM's client proof. The stored verifier does
+ * not contain that key, so a copy of the catalog is not enough to forge a proof.
+ */
+export async function proveClaim(
+  claim: string,
+  password: string,
+  options: SecretOptions,
+  stretch: StretchPassword,
+): Promise<Uint8Array | undefined> {
+  const clientKey = await clientKeyOf(password, options, stretch);
+  return clientKey && options.secret && mask(clientKey, claim, options.secret, options.saltKey);
+}
+
+export function isClaimProven(claim: string, proof: Uint8Array, options: SecretOptions): boolean {
+  const secret = options.secret ?? mockSecret(options);
+  return constantTimeEqual(sha256(mask(proof, claim, secret, options.saltKey)), secret.storedKey);
+}
+
+/** `saltKey` is part of the signing key, so that a proof does not allow guessing the password offline. */
+function mask(
+  bytes: Uint8Array,
+  claim: string,
+  { serverKey }: ScramSecret,
+  saltKey: string,
+): Uint8Array {
+  const signature = hmac(
+    sha256,
+    Buffer.concat([serverKey, Buffer.from(saltKey)]),
+    Buffer.from(claim),
+  );
+  return signature.map((byte, i) => byte ^ (bytes[i] ?? 0));
+}
+
+/** Returns undefined if the password is wrong. */
+async function clientKeyOf(
+  password: string,
+  options: SecretOptions,
+  stretch: StretchPassword,
+): Promise<Uint8Array | undefined> {
   const { secret } = options;
   const { salt, iterations, storedKey } = secret ?? mockSecret(options);
-  if (iterations < 1 || iterations > ITERATIONS_MAX) return false;
+  if (iterations < 1 || iterations > ITERATIONS_MAX) return undefined;
   for (const text of passwordForms(password)) {
     const salted = await stretch(text, Buffer.from(salt, 'base64'), iterations);
     const clientKey = hmac(sha256, salted, Buffer.from('Client Key'));
-    if (constantTimeEqual(sha256(clientKey), storedKey)) return secret !== undefined;
+    if (constantTimeEqual(sha256(clientKey), storedKey)) return secret && clientKey;
   }
-  return false;
+  return undefined;
 }
 
 /** Returns a mock secret. Its keys are random on every call, so it matches no password. */

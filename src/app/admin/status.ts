@@ -42,6 +42,8 @@ export interface NodeStatus {
   readonly locality: string | undefined;
   readonly peers: readonly PeerStatus[];
   readonly sqlPort: number;
+  /** Absent if the node does not serve etcd's API. */
+  readonly etcdPort?: number | undefined;
   readonly clientCount: number;
   readonly clientsMax: number;
   readonly uptimeMs: number;

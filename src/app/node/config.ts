@@ -29,6 +29,8 @@ export interface NodeConfig {
   readonly host: string;
   readonly sqlPort: number;
   readonly httpPort: number;
+  /** If undefined, the node does not serve etcd's API. */
+  readonly etcdPort?: number | undefined;
   readonly peerPort: number;
   /** The founding members, with which the cluster was bootstrapped. */
   readonly members: readonly MemberConfig[];
@@ -91,6 +93,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly hbaFile?: string | undefined;
   /** Allows remote SQL clients to connect without TLS, and without a password if an HBA rule permits it. */
   readonly isNetworkInsecure: boolean;
+  /** The database whose keys the etcd port serves. Defaults to the first database. */
+  readonly etcdDatabase?: string | undefined;
   /** Size of each preallocated Raft log segment. */
   readonly logSegmentBytes: number;
   /** Time over which a checkpoint spreads the writing of a full memtable, unless it becomes urgent. */
@@ -198,6 +202,7 @@ export function decodeConfig(text: string, file: string): NodeConfig {
   const isValid =
     isPort(config.sqlPort) &&
     isPort(config.httpPort) &&
+    isPort(config.etcdPort ?? 0) &&
     isPort(config.peerPort) &&
     Number.isSafeInteger(config.nodeId) &&
     typeof config.clusterId === 'string' &&

@@ -14,6 +14,19 @@ export function listenAddressesOf({ host, sqlPort, settings }: ListenConfig): Li
   return listen.map((text) => parseListenAddress(text, sqlPort));
 }
 
+/** Returns the hosts of the SQL port with the etcd port, or nothing if that port is off. */
+export function etcdAddressesOf(
+  config: ListenConfig & Pick<NodeConfig, 'etcdPort'>,
+): { host: string; port: number }[] {
+  const { etcdPort: port } = config;
+  if (port === undefined) return [];
+  const hosts = new Set(
+    listenAddressesOf(config).flatMap((each) => ('host' in each ? each.host : [])),
+  );
+  if (hosts.size > 0) return [...hosts].map((host) => ({ host, port }));
+  throw new ConfigError('--etcd-port needs a TCP address, but --listen has only Unix sockets');
+}
+
 export type ListenConfig = Pick<NodeConfig, 'host' | 'sqlPort' | 'settings'>;
 
 /**
@@ -41,6 +54,10 @@ export function reachableFromOutside(config: ListenConfig): string | undefined {
     if ('host' in address && !isOwnMachine(address.host)) return address.host;
   }
   return undefined;
+}
+
+export function isWildcard(host: string): boolean {
+  return Object.hasOwn(LOOPBACK_FOR, host);
 }
 
 const LOOPBACK_FOR: Readonly<Record<string, string>> = {

@@ -48,6 +48,8 @@ export interface NodePorts {
     isReady: () => boolean,
     backups: Backups | undefined,
   ) => SessionFactory;
+  /** Writes the pending responses of servers outside the node, whenever the node does so for its SQL clients. */
+  readonly flushAnswers?: () => void;
   /** Monotonic time by which every earlier process of this member had exited. */
   readonly aloneSinceMs: number;
   /** Checks whether the operator has allowed a member that lost data to continue with what it has. */

@@ -68,6 +68,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     locality: config.settings.locality,
     peers: config.members.filter((each) => each !== own).map((each) => peerStatus(each, node)),
     sqlPort: node.sqlPort,
+    etcdPort: config.etcdPort,
     clientCount: node.clientCount,
     clientsMax: config.settings.connectionsMax,
     uptimeMs: usage.uptimeMs,

@@ -44,7 +44,7 @@ function isFromOtherSite(request: HttpRequest): boolean {
  * own name at this machine so that the browser treats requests as same-origin.
  */
 export function rejectUnknownHost(
-  request: HttpRequest,
+  request: Pick<HttpRequest, 'header'>,
   isOwnName: (name: string) => boolean,
 ): HttpAnswer | undefined {
   // Every browser sends `Host`, so a request without it is allowed.

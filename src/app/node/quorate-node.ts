@@ -433,7 +433,10 @@ export class QuorateNode {
         accepts: (peer) => this.#membership.accepts(peer),
         sendRaft: (to, range, bytes) => transport.sendRaft(to, range, bytes),
         flushSends: () => transport.flush(),
-        flushAnswers: () => this.#sql.flush(),
+        flushAnswers: () => {
+          this.#sql.flush();
+          this.#ports.flushAnswers?.();
+        },
         sendSnapshot: (group, to) => snapshots.send(group, to),
         requestSnapshot: (range, leader) => snapshots.request(range, leader),
         locate: (keys) => this.#locator.locate(keys),
@@ -638,6 +641,11 @@ export class QuorateNode {
 
   get env(): Env {
     return this.#env;
+  }
+
+  /** True once the node has been cut off from the majority for a short time. */
+  get isPartitioned(): boolean {
+    return this.#majority.isPartitioned;
   }
 
   get isReady(): boolean {

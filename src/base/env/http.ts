@@ -1,5 +1,6 @@
-/** The minimal HTTP interface that a node's status pages and console need. */
+/** The minimal HTTP interfaces that a node's status pages, its console and etcd's API need. */
 import type { MaybePromise } from '../maybe-promise.ts';
+import type { SocketHandlers, StreamSocket } from './sockets.ts';
 
 export interface HttpEncryption {
   /** The TLS version, such as `TLSv1.3`. */
@@ -43,3 +44,41 @@ export interface HttpAnswer {
 }
 
 export type HttpHandler = (request: HttpRequest) => MaybePromise<HttpAnswer>;
+
+/** Receives the events of one request whose body and response are streams. */
+export interface ExchangeHandler {
+  onData(bytes: Buffer): void;
+  /** The request's body is complete. */
+  onEnd(): void;
+  /** There is room for more of the response. */
+  onDrain(): void;
+  /** The client has cancelled the request or disconnected. Nothing is called afterward. */
+  onAbort(): void;
+}
+
+/** One HTTP/1.1 request and its JSON response. */
+export interface HttpExchange extends Pick<HttpRequest, 'method' | 'path' | 'header'> {
+  handler: ExchangeHandler | undefined;
+  setReading(isReading: boolean): void;
+  /** Sends a part of a response with the status 200. Returns false if the caller should wait for `onDrain`. */
+  write(text: string): boolean;
+  /** Ends the response. `status` is ignored after `write`. The handler is not called afterward. */
+  end(status: number, text: string): void;
+}
+
+/** The HTTP side of a connection. Its owner passes on the events of the socket. */
+export interface HttpConnection extends SocketHandlers {
+  /** The memory of the output that the client has not read yet. */
+  readonly unsentBytes: number;
+  /** Takes no more requests, and closes the connection after the current responses. */
+  drain(): void;
+}
+
+export interface Http1Host {
+  /** Handles a new request. It must set the exchange's handler, or end the exchange. */
+  onExchange(exchange: HttpExchange): void;
+  /** Reports output that may have to wait in memory. */
+  onQueued(bytes: number): void;
+}
+
+export type ServeHttp1 = (socket: StreamSocket, host: Http1Host) => HttpConnection;

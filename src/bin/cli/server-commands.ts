@@ -22,6 +22,11 @@ const DEMO_FLAGS = {
     default: '7432',
   },
   'http-port': { value: 'port', description: 'HTTP port of the first node.', default: '7480' },
+  'etcd-port': {
+    value: 'port|off',
+    description: "Port of the first node for clients of etcd's API.",
+    shownDefault: 'off',
+  },
   'peer-port': {
     value: 'port',
     description: 'Port of the first node for traffic between nodes.',
@@ -69,6 +74,12 @@ export const START_FLAGS = {
     value: 'port',
     description: 'Port for the web console, health checks and metrics.',
     shownDefault: '7480',
+  },
+  'etcd-port': {
+    value: 'port|off',
+    description:
+      "Port for clients of etcd's API, on the same addresses as the SQL port. etcd itself uses 2379.",
+    shownDefault: 'off',
   },
   'peer-port': {
     value: 'port',

@@ -33,6 +33,11 @@ export const SETTING_FLAGS = {
     description: `Memory budget of each node, such as \`4GiB\`. The minimum is ${formatSize(MIN_MEMORY_BYTES)}.`,
     shownDefault: `${formatSize(DEFAULT_MEMORY_BYTES)}, or a share of the container's limit`,
   },
+  'etcd-database': {
+    value: 'name',
+    description: 'Database whose keys `--etcd-port` serves. Use the same one on all nodes.',
+    shownDefault: 'postgres',
+  },
   certs: {
     value: 'dir|off',
     description: "Directory with the node's TLS certificates, from `quorate cert`.",
@@ -171,6 +176,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(historyMs === undefined ? {} : { historyMs }),
     ...(feedRetentionMs === undefined ? {} : { feedRetentionMs }),
     ...memoryOf(values),
+    ...etcdDatabaseOf(values),
     ...certsOf(values),
     ...localityOf(values),
     ...placementOf(values),
@@ -217,6 +223,11 @@ export function argumentsOf<Name extends string>(
     const all = typeof given === 'string' ? [given] : given;
     return all.flatMap((value) => [`--${flag}`, value]);
   });
+}
+
+function etcdDatabaseOf({ 'etcd-database': etcdDatabase }: SettingValues): Partial<NodeSettings> {
+  if (etcdDatabase === '') throw new ConfigError('--etcd-database takes the name of a database');
+  return etcdDatabase === undefined ? {} : { etcdDatabase };
 }
 
 /** Parses `--certs`. The value `off` clears the saved setting. */

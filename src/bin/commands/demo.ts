@@ -8,6 +8,7 @@ import {
 } from '../../app/host/directory/host-nodes.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts';
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
+import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
 import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
 import { RESTART_AFTER_MAX_S } from '../cli/defaults.ts';
@@ -46,7 +47,7 @@ function hostOptionsOf(values: DemoFlags): HostOptions {
   return {
     dataDir,
     restartAfterMs: intOf('restart-after', values['restart-after'], 0, RESTART_AFTER_MAX_S) * 1000,
-    nodes: today?.nodes ?? nodes,
+    nodes: withEtcdPorts(today?.nodes ?? nodes, values['etcd-port'], dataDir),
     members: formatMembers(founders),
     clusterId: undefined,
     // Parsing the settings here reports invalid ones on the terminal instead of in the nodes' logs.

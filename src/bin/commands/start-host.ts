@@ -28,6 +28,7 @@ import { parseAddresses } from '../../app/host/join/join.ts';
 import { readRules } from '../../app/host/process/client-rules.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts';
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
+import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
 import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
 import type { StartFlags } from '../cli/server-commands.ts';
@@ -100,7 +101,7 @@ export function hostOptionsOf(values: StartFlags): HostOptions {
     known[0]?.clusterId ?? values['cluster-id'] ?? (isAlone ? undefined : 'quorate');
   return {
     dataDir,
-    nodes,
+    nodes: withEtcdPorts(nodes, values['etcd-port'], dataDir),
     clusterId,
     memoryBytes: stated.memoryBytes,
     restartAfterMs:

@@ -13,6 +13,7 @@ import { makeDataDirectory } from '../../app/host/directory/data-directory.ts';
 import { lockDirectory } from '../../app/host/directory/directory-lock.ts';
 import type { MemberConfig, NodeConfig } from '../../app/node/config.ts';
 import { ConfigError, DEFAULT_SETTINGS, parseMembers } from '../../app/node/config.ts';
+import { etcdAddressesOf } from '../../app/node/listen-addresses.ts';
 import { membersOf } from '../../app/node/members.ts';
 import { checkNetworkTrust } from '../../app/node/network-trust.ts';
 import type { Admission } from '../../app/node/node-ports.ts';
@@ -50,6 +51,8 @@ export async function runStart(values: StartFlags): Promise<number> {
   const join = values.join === undefined ? [] : parseAddresses(values.join);
   const { config, admission } = await configure(values, dir, known);
   const { rules } = readRules(dir, config);
+  // This reports an invalid combination of flags before it is saved.
+  etcdAddressesOf(config);
   makeDataDirectory(dir);
   checkDiskNotFull(dir);
   const lock = await lockDirectory(dir);
@@ -90,7 +93,9 @@ async function configure(
   const httpPort = portOf(values, 'http-port') ?? known?.httpPort ?? 7480;
   const peerPort = portOf(values, 'peer-port');
   const { join, host, 'init-nodes': initial } = values;
-  const ports = [sqlPort, httpPort];
+  const etcdPort =
+    values['etcd-port'] === 'off' ? undefined : (portOf(values, 'etcd-port') ?? known?.etcdPort);
+  const ports = etcdPort === undefined ? [sqlPort, httpPort] : [sqlPort, httpPort, etcdPort];
   const place =
     known === undefined && join !== undefined
       ? await joinCluster({ dir, join, host, peerPort, ports, id: values.id, settings })
@@ -122,6 +127,7 @@ async function configure(
     host: host ?? known?.host ?? self.host,
     sqlPort,
     httpPort,
+    etcdPort,
     peerPort: self.peerPort,
   };
   return { config: { nodeId: self.id, ...own, ...cluster, settings }, admission: place?.admission };
@@ -140,7 +146,7 @@ function checkFounders(
 
 function portOf(
   values: StartFlags,
-  name: 'sql-port' | 'http-port' | 'peer-port',
+  name: 'sql-port' | 'http-port' | 'etcd-port' | 'peer-port',
 ): number | undefined {
   const text = values[name];
   if (text === undefined) return undefined;

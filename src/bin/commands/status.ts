@@ -38,6 +38,12 @@ export async function runStatus(flags: HttpFlags, showsReasons: boolean): Promis
         `leads ${status.ranges.filter((range) => range.isLeader).length}  ` +
         `rss ${formatSize(status.rssBytes)} of ${formatSize(status.memory.budgetBytes)}${versionsOf(status)}\n`,
     );
+    if (status.etcdPort !== undefined) {
+      const { etcdConnectionsNow: connections = 0, etcdWatchersNow: watches = 0 } = status.counters;
+      process.stdout.write(
+        `  etcd ${host}:${status.etcdPort}  connections ${connections}  watches ${watches}\n`,
+      );
+    }
     if (status.locality !== undefined) process.stdout.write(`  locality ${status.locality}\n`);
     if (status.waitsFor !== undefined) process.stdout.write(`  ${status.waitsFor}\n`);
     if (status.certificatesExpireMs !== undefined) {

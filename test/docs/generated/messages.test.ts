@@ -5,9 +5,14 @@ import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { QUESTIONS } from '../../../sql/session/questions.ts';
 import { BACKUP_QUESTIONS } from '../../../src/app/backup/questions.ts';
 import { CONSOLE_MESSAGES } from '../../../src/app/console/console-messages.ts';
+import { ETCD_QUESTIONS } from '../../../src/app/etcd/server/members.ts';
 
 const CALLS_AND_CASTS = [...Object.values(MESSAGES), ...Object.values(CONSOLE_MESSAGES)];
-const ALL_QUESTIONS = [...Object.values(QUESTIONS), ...Object.values(BACKUP_QUESTIONS)];
+const ALL_QUESTIONS = [
+  ...Object.values(QUESTIONS),
+  ...Object.values(BACKUP_QUESTIONS),
+  ...Object.values(ETCD_QUESTIONS),
+];
 
 function duration(ms: number): string {
   if (ms < 1000) return `${ms} ms`;

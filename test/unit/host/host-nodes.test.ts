@@ -68,3 +68,17 @@ it.each(['', 'null', '{}'])('ignores a cluster.json that contains "%s"', (text) 
   fs.writeFileSync(clusterFileOf(root), text);
   expect(listedNodes(root)).toEqual([]);
 });
+
+it('gives the nodes consecutive etcd ports, and keeps the saved ones until the flag changes them', () => {
+  const dir = makeHost();
+  const portsWith = (...flags: string[]): unknown[] => {
+    const { nodes } = hostOptionsOf(startFlags(['--data', dir, '--nodes-per-host', '3', ...flags]));
+    return nodes.map(({ etcdPort }) => etcdPort);
+  };
+  expect(portsWith('--etcd-port', '2379')).toEqual([2379, 2380, 2381]);
+  saveConfig(nodeDirOf(dir, 2), { ...readConfig(nodeDirOf(dir, 2))!, etcdPort: 2380 });
+  expect(portsWith()).toEqual([undefined, 2380, undefined]);
+  expect(portsWith('--etcd-port', '3000')).toEqual([3000, 3001, 3002]);
+  expect(portsWith('--etcd-port', 'off')).toEqual([undefined, undefined, undefined]);
+  expect(() => portsWith('--etcd-port', '65534')).toThrow('--etcd-port');
+});

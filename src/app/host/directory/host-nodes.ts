@@ -16,6 +16,7 @@ export interface HostNode {
   readonly host: string;
   readonly sqlPort: number;
   readonly httpPort: number;
+  readonly etcdPort?: number | undefined;
   readonly peerPort: number;
 }
 
@@ -118,7 +119,8 @@ export function currentMembershipIn(dataDir: string): CurrentMembership | undefi
   const nodes = members.flatMap(({ id, peerPort }) => {
     const own = configOf(id) ?? listed.find((each) => each.id === id);
     if (own === undefined) return [];
-    return { id, host: own.host, sqlPort: own.sqlPort, httpPort: own.httpPort, peerPort };
+    const { host, sqlPort, httpPort, etcdPort } = own;
+    return { id, host, sqlPort, httpPort, etcdPort, peerPort };
   });
   return { nodes, members, founders: config.members };
 }

@@ -28,7 +28,7 @@ import { saveConfig } from '../directory/node-file.ts';
 import { must } from '../../../base/assert.ts';
 import { membersOf } from '../../node/members.ts';
 
-type Ports = Pick<HostNode, 'sqlPort' | 'httpPort' | 'peerPort'>;
+type Ports = Pick<HostNode, 'sqlPort' | 'httpPort' | 'etcdPort' | 'peerPort'>;
 
 export interface Addition {
   readonly dataDir: string;
@@ -118,7 +118,9 @@ async function makeDirectory(
 /** Finds ports that no current or former node in this directory uses, and that no process listens on. */
 async function freePorts({ dataDir, host, ports }: Addition): Promise<Ports> {
   const nodes = [...knownNodes(dataDir), ...listedNodes(dataDir)];
-  const given = new Set(nodes.flatMap((each) => [each.sqlPort, each.httpPort, each.peerPort]));
+  const given = new Set(
+    nodes.flatMap((each) => [each.sqlPort, each.httpPort, each.etcdPort, each.peerPort]),
+  );
   const next = async (from: number): Promise<number> => {
     for (let port = from; port <= PORT_MAX; port++) {
       if (given.has(port)) continue;
@@ -131,5 +133,6 @@ async function freePorts({ dataDir, host, ports }: Addition): Promise<Ports> {
   };
   const sqlPort = await next(ports.sqlPort);
   const httpPort = await next(ports.httpPort);
-  return { sqlPort, httpPort, peerPort: await next(ports.peerPort) };
+  const etcdPort = ports.etcdPort === undefined ? undefined : await next(ports.etcdPort);
+  return { sqlPort, httpPort, etcdPort, peerPort: await next(ports.peerPort) };
 }

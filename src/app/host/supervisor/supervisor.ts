@@ -116,8 +116,9 @@ async function checkPorts(options: HostOptions): Promise<ReadonlyMap<number, str
     given.add(`${options.console.host}:${options.console.port}`);
   }
   const problems = new Map<number, string>();
-  for (const { id, host, sqlPort, httpPort, peerPort } of options.nodes) {
-    for (const port of [sqlPort, httpPort, peerPort]) {
+  for (const { id, host, sqlPort, httpPort, etcdPort, peerPort } of options.nodes) {
+    for (const port of [sqlPort, httpPort, etcdPort, peerPort]) {
+      if (port === undefined) continue;
       const address = `${host}:${port}`;
       if (given.has(address)) throw new ConfigError(`port ${port} on ${host} is given twice`);
       given.add(address);
@@ -347,6 +348,7 @@ class Supervisor {
         String(node.sqlPort),
         '--http-port',
         String(node.httpPort),
+        `--etcd-port=${node.etcdPort ?? 'off'}`,
         '--init-nodes',
         members,
         '--cluster-id',
@@ -508,6 +510,8 @@ class Supervisor {
     for (const node of this.#nodes.values()) {
       if (this.#down.has(node.id)) continue;
       process.stdout.write(`  psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate\n`);
+      if (node.etcdPort === undefined) continue;
+      process.stdout.write(`  etcdctl --endpoints ${node.host}:${node.etcdPort} member list\n`);
     }
     if (this.#consoleUrl !== undefined) {
       process.stdout.write(

@@ -56,7 +56,24 @@ export function ruleFor({ rules }: AccessRules, caller: Caller): AccessRule | un
   );
 }
 
-function matchesConnection({ type, address: range }: AccessRule, caller: Caller): boolean {
+type CallerConnection = Pick<Caller, 'address' | 'isEncrypted' | 'ownNetworks'>;
+
+/** Returns false if the rules refuse the connection's address and transport, whatever user it names. */
+export function mayAdmitAnyUser({ rules }: AccessRules, connection: CallerConnection): boolean {
+  const hasAll = (words: readonly RuleWord[]): boolean =>
+    words.some(({ text, isQuoted }) => !isQuoted && text === 'all');
+  const decisive = rules.find(
+    (rule) =>
+      matchesConnection(rule, connection) &&
+      (rule.method !== 'reject' || (hasAll(rule.databases) && hasAll(rule.users))),
+  );
+  return decisive !== undefined && decisive.method !== 'reject';
+}
+
+function matchesConnection(
+  { type, address: range }: AccessRule,
+  caller: CallerConnection,
+): boolean {
   const { address, isEncrypted } = caller;
   if (address === undefined || range === undefined) {
     return address === undefined && type === 'local';

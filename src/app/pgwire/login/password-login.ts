@@ -9,6 +9,7 @@ import type { StretchPassword } from '../../../../sql/session/session-api.ts';
 import type { AccessRule } from './access-rules.ts';
 import { ruleFor } from './access-rules.ts';
 import type { LoginHost } from './client-login.ts';
+import type { Refusal } from './refusals.ts';
 import { noteRefusal } from './refusals.ts';
 
 const DATABASE = 'postgres';
@@ -68,11 +69,12 @@ export async function verifyPassword(
   host: LoginHost,
   { user, password, address }: Omit<PasswordClient, 'isEncrypted'>,
   stretch: StretchPassword,
+  by: Refusal['by'] = 'http',
 ): Promise<boolean> {
   const applicant = await host.sessions.applicant(user);
   const isRight = await applicant.isPassword(password, stretch);
   const reason = applicant.noPassword ?? 'the password is wrong';
-  if (!isRight) noteRefusal(host, { address, user, reason, by: 'http' });
+  if (!isRight) noteRefusal(host, { address, user, reason, by });
   const waitMs = host.wrongTries.waitMs(parseIp(address));
   if (waitMs > 0) await host.env.scheduler.sleep(waitMs);
   return isRight;

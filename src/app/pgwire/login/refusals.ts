@@ -15,7 +15,7 @@ export interface Refusal {
   /** Undefined if the client has not sent a user name. */
   readonly user: string | undefined;
   readonly reason: string;
-  readonly by: 'sql' | 'http';
+  readonly by: 'sql' | 'http' | 'etcd';
 }
 
 export function noteRefusal(

@@ -29,6 +29,7 @@ class TcpSocket implements StreamSocket {
   /** The TCP socket, replaced by the TLS socket on top of it once encryption starts. */
   #socket: net.Socket;
   readonly #certificates: ServerCertificates | undefined;
+  readonly #protocols: readonly string[];
   #handlers: SocketHandlers | undefined;
   /** Detaches the handlers from the current socket. */
   #release: () => void = () => undefined;
@@ -37,7 +38,12 @@ class TcpSocket implements StreamSocket {
   readonly remote: string | undefined;
   readonly local: string | undefined;
 
-  constructor(socket: net.Socket, certificates: ServerCertificates | undefined) {
+  constructor(
+    socket: net.Socket,
+    certificates: ServerCertificates | undefined,
+    protocols: readonly string[],
+  ) {
+    this.#protocols = protocols;
     this.#socket = socket;
     this.#certificates = certificates;
     this.address = unmapIpv4(socket.remoteAddress);
@@ -109,7 +115,7 @@ class TcpSocket implements StreamSocket {
       return Promise.reject(new QuorateError('tls_failed', 'the client disconnected'));
     }
     this.#release();
-    const socket = beginTls(this.#socket, received, forClients);
+    const socket = beginTls(this.#socket, received, forClients, this.#protocols);
     this.#socket = socket;
     this.#isShakingHands = true;
     return new Promise((resolve, reject) => {
@@ -128,10 +134,13 @@ class TcpSocket implements StreamSocket {
   }
 }
 
-/** Creates the socket port for SQL clients. With `certificates`, clients can request TLS. */
-export function clientSockets(certificates?: ServerCertificates): Sockets {
+/** Creates the socket port for clients. With `certificates`, they can request TLS and one of the ALPN `protocols`. */
+export function clientSockets(
+  certificates?: ServerCertificates,
+  protocols: readonly string[] = ['postgresql'],
+): Sockets {
   const accepting = (onSocket: OnSocket) => (accepted: net.Socket) =>
-    onSocket(new TcpSocket(accepted, certificates));
+    onSocket(new TcpSocket(accepted, certificates, protocols));
   return {
     ownNetworks: () =>
       Object.values(os.networkInterfaces()).flatMap(

@@ -14,16 +14,15 @@ export interface ServerCertificates {
   readonly own: X509Certificate;
 }
 
-const PROTOCOLS = ['postgresql'];
-
 /**
  * Starts the TLS handshake. `received` holds bytes already read from the socket. The socket must have no 'data'
- * listeners left.
+ * listeners left. `protocols` are offered through ALPN, in the order of preference.
  */
 export function beginTls(
   socket: net.Socket,
   received: Uint8Array,
   secureContext: tls.SecureContext,
+  protocols: readonly string[],
 ): tls.TLSSocket {
   socket.pause();
   if (received.length > 0) socket.unshift(received);
@@ -32,7 +31,7 @@ export function beginTls(
     secureContext,
     requestCert: true,
     rejectUnauthorized: false,
-    ALPNProtocols: PROTOCOLS,
+    ALPNProtocols: [...protocols],
   });
 }
 

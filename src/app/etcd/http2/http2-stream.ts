@@ -1,0 +1,103 @@
+/** One request and its response on an HTTP/2 connection. Once the stream is closed, its methods do nothing. */
+import type { ByteQueue } from '../../../base/collections/byte-queue.ts';
+import type { ExchangeHandler } from '../../../base/env/http.ts';
+import type { FrameSender, Outgoing } from './frame-sender.ts';
+import type { ErrorCode } from './frames.ts';
+import { ERROR_CODE, FRAME } from './frames.ts';
+
+/** How much a client may send on a stream whose handler has stopped reading. */
+export const STREAM_WINDOW_BYTES = 256 * 1024;
+
+export interface StreamOwner {
+  readonly sender: FrameSender;
+  onStreamClosed(stream: Http2Stream): void;
+  onResponseData(): void;
+}
+
+export class Http2Stream implements Outgoing {
+  readonly id: number;
+  handler: ExchangeHandler | undefined = undefined;
+  sendCredit = 0;
+  queue: ByteQueue | undefined = undefined;
+  trailers: Uint8Array | undefined = undefined;
+  readonly #owner: StreamOwner;
+  /** Received bytes for which no WINDOW_UPDATE was sent yet. */
+  #receivedBytes = 0;
+  #isReading = true;
+  #hasRequestEnded = false;
+  #hasResponseEnded = false;
+  #isClosed = false;
+
+  constructor(id: number, owner: StreamOwner) {
+    this.id = id;
+    this.#owner = owner;
+  }
+
+  sendHeaders(block: Uint8Array): void {
+    if (!this.#hasResponseEnded) this.#owner.sender.headers(this.id, block);
+  }
+
+  /** Copies and sends `bytes`. Returns false if the caller should wait for the handler's `onDrain`. */
+  sendData(bytes: Uint8Array): boolean {
+    if (this.#hasResponseEnded) return true;
+    this.#owner.onResponseData();
+    return this.#owner.sender.data(this, bytes);
+  }
+
+  /** Ends the response with a header block. The handler is not called afterward. */
+  end(block: Uint8Array): void {
+    if (this.#hasResponseEnded) return;
+    this.#hasResponseEnded = true;
+    this.handler = undefined;
+    this.#owner.sender.end(this, block);
+  }
+
+  /** While the handler is not reading, the client's window is not replenished. */
+  setReading(isReading: boolean): void {
+    this.#isReading = isReading;
+    this.#replenish();
+  }
+
+  /** `frameBytes` includes the padding, which counts for flow control. */
+  onRequestData(bytes: Buffer | undefined, frameBytes: number, isLast: boolean): void {
+    if (this.#isClosed) return;
+    this.#receivedBytes += frameBytes;
+    if (this.#hasRequestEnded) this.reset('STREAM_CLOSED');
+    else if (this.#receivedBytes > STREAM_WINDOW_BYTES) this.reset('FLOW_CONTROL_ERROR');
+    this.#hasRequestEnded = isLast;
+    if (bytes !== undefined && bytes.length > 0) this.handler?.onData(bytes);
+    if (isLast) this.handler?.onEnd();
+    else this.#replenish();
+  }
+
+  onQueueEmpty(): void {
+    this.handler?.onDrain();
+  }
+
+  onTrailersSent(): void {
+    if (this.#hasRequestEnded) this.close();
+    else this.reset('NO_ERROR');
+  }
+
+  reset(code: ErrorCode): void {
+    this.#owner.sender.word(FRAME.RST_STREAM, this.id, ERROR_CODE[code]);
+    this.close();
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = this.#hasResponseEnded = true;
+    const { handler } = this;
+    this.handler = undefined;
+    this.#owner.sender.discard(this);
+    this.#owner.onStreamClosed(this);
+    handler?.onAbort();
+  }
+
+  #replenish(): void {
+    if (this.#receivedBytes < STREAM_WINDOW_BYTES / 2 || !this.#isReading) return;
+    if (this.#isClosed || this.#hasRequestEnded) return;
+    this.#owner.sender.word(FRAME.WINDOW_UPDATE, this.id, this.#receivedBytes);
+    this.#receivedBytes = 0;
+  }
+}

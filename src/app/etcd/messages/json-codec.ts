@@ -1,0 +1,179 @@
+/**
+ * Encodes and decodes messages as etcd's JSON gateway spells them: bytes in Base64, 64-bit integers as strings, enums
+ * by name, and default values omitted. A request may also give an integer or an enum as a number.
+ */
+import type { Field, Message, MessageType, PartCount } from './message-type.ts';
+import { NESTING_MAX, isDefault, malformed, tooManyParts } from './message-type.ts';
+
+const [QUOTE, BACKSLASH, OPEN_BRACE, CLOSE_BRACE] = [0x22, 0x5c, 0x7b, 0x7d];
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs;
+
+/** Finds the end of each JSON object in a request body, which may arrive in any pieces. */
+export class JsonScanner {
+  #at = 0;
+  #depth = 0;
+  #isInString = false;
+
+  /** False if only white space has arrived since the last object. */
+  get isInObject(): boolean {
+    return this.#depth > 0;
+  }
+
+  /**
+   * Returns the offset after the first object, or 0 if it is incomplete. Until an object is found, `bytes` must start
+   * at the same place in every call.
+   */
+  endOfObject(bytes: Buffer): number {
+    while (this.#at < bytes.length) {
+      const byte = bytes[this.#at++] ?? 0;
+      if (this.#isInString) {
+        if (byte === BACKSLASH) this.#at++;
+        else if (byte === QUOTE) this.#isInString = false;
+      } else if (byte === OPEN_BRACE) {
+        if (++this.#depth > NESTING_MAX + 1) throw tooManyParts();
+      } else if (this.#depth === 0) {
+        if (byte > 0x20) throw malformed('it is not a JSON object');
+      } else if (byte === QUOTE) {
+        this.#isInString = true;
+      } else if (byte === CLOSE_BRACE && --this.#depth === 0) {
+        const end = this.#at;
+        this.#at = 0;
+        return end;
+      }
+    }
+    return 0;
+  }
+}
+
+/** Decodes an object that `JsonScanner` has delimited. Throws `EtcdError` if it is malformed. */
+export function decodeJson(type: MessageType, text: string, parts: PartCount): Message {
+  // `JSON.parse` would round a 64-bit lease id that is written as a number.
+  const exact = /[:[,]\s*-?\d{16}/.test(text)
+    ? text.replace(STRING_OR_NUMBER, (token) => (/^-?\d{16,}$/.test(token) ? `"${token}"` : token))
+    : text;
+  let parsed: object;
+  try {
+    parsed = JSON.parse(exact) as object;
+  } catch {
+    // The parser's message may quote a password.
+    throw malformed('it is not valid JSON');
+  }
+  return messageOf(type, parsed, parts);
+}
+
+function messageOf(type: MessageType, object: object, parts: PartCount): Message {
+  const message = type.create();
+  for (const [name, value] of Object.entries(object as Message)) {
+    const field = type.byJsonName.get(name);
+    if (field === undefined || value === null) continue;
+    if (field.isRepeated !== Array.isArray(value)) throw invalidValue(field);
+    for (const element of field.isRepeated ? (value as unknown[]) : [value]) {
+      if (field.isRepeated || field.kind === 'message') parts.add();
+      const decoded = valueOf(field, element, parts);
+      if (decoded === undefined) throw invalidValue(field);
+      type.set(message, field, decoded);
+    }
+  }
+  return message;
+}
+
+/** Returns undefined if the value does not fit the field. */
+function valueOf(field: Field, value: unknown, parts: PartCount): unknown {
+  switch (field.kind) {
+    case 'message':
+      if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
+      return messageOf(field.type, value, parts);
+    case 'enum':
+      return typeof value === 'number'
+        ? field.type[value]
+        : field.type.find((name) => name === value);
+    case 'bool':
+      return typeof value === 'boolean' ? value : undefined;
+    case 'string':
+      return typeof value === 'string' ? value : undefined;
+    case 'bytes':
+      return typeof value === 'string' && isBase64(value)
+        ? Buffer.from(value, 'base64')
+        : undefined;
+    case 'bigint':
+      return integerOf(value);
+    case 'int': {
+      const integer = integerOf(value);
+      return integer === undefined ? undefined : Number(integer);
+    }
+  }
+}
+
+function integerOf(value: unknown): bigint | undefined {
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? BigInt(value) : undefined;
+  if (typeof value !== 'string' || !/^-?\d{1,19}$/.test(value)) return undefined;
+  const integer = BigInt(value);
+  return BigInt.asIntN(64, integer) === integer ? integer : undefined;
+}
+
+/** Line breaks are allowed, because the `base64` program writes them. */
+function isBase64(text: string): boolean {
+  const bare = text.replaceAll(/[\r\n]/g, '');
+  return bare.length % 4 === 0 && /^[\w+/-]*={0,2}$/.test(bare);
+}
+
+function invalidValue({ json, kind, isRepeated }: Field): Error {
+  const expected = {
+    message: 'an object',
+    enum: 'one of the values of its enum',
+    bool: 'true or false',
+    string: 'a string',
+    bytes: 'a string in Base64',
+    bigint: 'a 64-bit integer',
+    int: 'a 64-bit integer',
+  }[kind];
+  return malformed(
+    `field "${json}" must be ${isRepeated ? `a list, each element ${expected}` : expected}`,
+  );
+}
+
+export class JsonEncoder {
+  readonly #shared = new WeakMap<object, string>();
+
+  /** `header` replaces the message's own header. */
+  encode({ fields }: MessageType, message: object, header?: object): string {
+    let text = '';
+    for (const field of fields) {
+      const value =
+        field.isHeader && header !== undefined ? header : (message as Message)[field.property];
+      const encoded = this.#field(field, value);
+      if (encoded !== undefined) text += `${text === '' ? '' : ','}"${field.json}":${encoded}`;
+    }
+    return `{${text}}`;
+  }
+
+  #field(field: Field, value: unknown): string | undefined {
+    if (!field.isRepeated) return isDefault(field, value) ? undefined : this.#value(field, value);
+    const elements = (value ?? []) as readonly unknown[];
+    if (elements.length === 0) return undefined;
+    return `[${elements.map((element) => this.#value(field, element)).join(',')}]`;
+  }
+
+  #value(field: Field, value: unknown): string {
+    switch (field.kind) {
+      case 'message':
+        return this.#nested(field.type, value as object);
+      case 'bytes': {
+        const { buffer, byteOffset, length } = value as Uint8Array;
+        return `"${Buffer.from(buffer, byteOffset, length).toString('base64')}"`;
+      }
+      case 'int':
+      case 'bigint':
+        return `"${value as number | bigint}"`;
+      default:
+        return JSON.stringify(value);
+    }
+  }
+
+  #nested(type: MessageType, message: object): string {
+    if (!type.isShared) return this.encode(type, message);
+    let text = this.#shared.get(message);
+    if (text === undefined) this.#shared.set(message, (text = this.encode(type, message)));
+    return text;
+  }
+}

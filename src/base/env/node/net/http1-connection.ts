@@ -1,0 +1,167 @@
+/**
+ * Serves HTTP/1.1 with streaming JSON bodies on a socket that is already accepted. Node.js's server does the parsing.
+ * A connection carries one exchange at a time: a client that pipelines requests is disconnected.
+ */
+import http from 'node:http';
+import { Duplex } from 'node:stream';
+import { lazy } from '../../../lazy.ts';
+import type {
+  ExchangeHandler,
+  Http1Host,
+  HttpConnection,
+  HttpExchange,
+  ServeHttp1,
+} from '../../http.ts';
+import type { StreamSocket } from '../../sockets.ts';
+
+const HEADERS_BYTES_MAX = 16 * 1024;
+const RESPONSE_HEADERS = {
+  'content-type': 'application/json',
+  'x-content-type-options': 'nosniff',
+};
+
+/** This server does not listen, but is handed connections. The caller's timeouts apply instead of its own. */
+const parser = lazy(() =>
+  http.createServer(
+    { maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 },
+    (request, response) => (request.socket as unknown as SocketStream).onRequest(request, response),
+  ),
+);
+
+export const serveHttp1: ServeHttp1 = (socket, host): HttpConnection => {
+  const stream = new SocketStream(socket, host);
+  parser().emit('connection', stream);
+  return {
+    get unsentBytes() {
+      return Math.max(stream.writableLength, socket.bufferedBytes());
+    },
+    onData: (bytes) => {
+      if (!stream.push(bytes)) socket.pause();
+    },
+    onDrain: () => stream.onSocketDrain(),
+    onEnd: () => void stream.push(null),
+    onClose: () => void stream.destroy(),
+    drain: () => stream.drain(),
+  };
+};
+
+/** Presents a `StreamSocket` as the stream that Node.js's server expects. */
+class SocketStream extends Duplex {
+  readonly #socket: StreamSocket;
+  readonly #host: Http1Host;
+  #exchange: Exchange | undefined;
+  #onWritten: (() => void) | undefined;
+
+  constructor(socket: StreamSocket, host: Http1Host) {
+    super({ autoDestroy: false });
+    this.#socket = socket;
+    this.#host = host;
+    // A 'close' event follows every error.
+    this.on('error', () => undefined);
+  }
+
+  onRequest(request: http.IncomingMessage, response: http.ServerResponse): void {
+    if (this.#exchange?.isOpen === true) this.destroy();
+    if (this.destroyed || this.writableEnded) return;
+    this.#exchange = new Exchange(request, response, this.#host);
+    this.#host.onExchange(this.#exchange);
+  }
+
+  onSocketDrain(): void {
+    const onWritten = this.#onWritten;
+    this.#onWritten = undefined;
+    onWritten?.();
+  }
+
+  drain(): void {
+    if (this.#exchange?.isOpen === true) this.#exchange.afterResponse(() => this.end());
+    else if (!this.writableEnded) this.end();
+  }
+
+  override _read(): void {
+    this.#socket.resume();
+  }
+
+  override _writev(chunks: { chunk: Buffer }[], onWritten: () => void): void {
+    if (this.#socket.write(Buffer.concat(chunks.map(({ chunk }) => chunk)))) onWritten();
+    else this.#onWritten = onWritten;
+  }
+
+  override _final(onDone: () => void): void {
+    this.#socket.end();
+    onDone();
+  }
+
+  override _destroy(error: Error | null, onDone: (error: Error | null) => void): void {
+    this.#socket.destroy();
+    this.#exchange?.abort();
+    onDone(error);
+  }
+}
+
+class Exchange implements HttpExchange {
+  readonly method: string;
+  readonly path: string;
+  handler: ExchangeHandler | undefined;
+  isOpen = true;
+  readonly #request: http.IncomingMessage;
+  readonly #response: http.ServerResponse;
+  readonly #host: Http1Host;
+  #afterResponse: (() => void) | undefined;
+
+  constructor(request: http.IncomingMessage, response: http.ServerResponse, host: Http1Host) {
+    this.#request = request;
+    this.#response = response;
+    this.#host = host;
+    this.method = request.method ?? '';
+    this.path = request.url?.split('?', 1)[0] ?? '';
+    request.on('data', (bytes: Buffer) => this.handler?.onData(bytes));
+    request.on('end', () => this.handler?.onEnd());
+    response.on('drain', () => this.handler?.onDrain());
+  }
+
+  header(name: string): string | undefined {
+    return this.#request.headers[name]?.toString();
+  }
+
+  setReading(isReading: boolean): void {
+    if (isReading) this.#request.resume();
+    else this.#request.pause();
+  }
+
+  write(text: string): boolean {
+    if (!this.isOpen) return true;
+    if (!this.#response.headersSent) this.#response.writeHead(200, RESPONSE_HEADERS);
+    const hasRoom = this.#response.write(text);
+    if (!hasRoom) this.#host.onQueued(text.length);
+    return hasRoom;
+  }
+
+  end(status: number, text: string): void {
+    if (!this.isOpen) return;
+    this.abort(false);
+    const response = this.#response;
+    if (!response.headersSent) {
+      response.writeHead(status, {
+        ...RESPONSE_HEADERS,
+        'content-length': Buffer.byteLength(text),
+      });
+    }
+    response.end(text, this.#afterResponse);
+    this.#host.onQueued(text.length);
+    // The rest of the request is discarded, so that a client that is still sending gets to read the response.
+    this.#request.resume();
+  }
+
+  afterResponse(action: () => void): void {
+    this.#response.shouldKeepAlive = false;
+    this.#afterResponse = action;
+  }
+
+  abort(tellsHandler = true): void {
+    const { handler } = this;
+    this.handler = undefined;
+    this.isOpen = false;
+    if (tellsHandler) handler?.onAbort();
+  }
+}

@@ -1,0 +1,125 @@
+/** Compares the codecs of etcd's messages with protobufjs, and feeds them damaged input. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { EtcdError } from '../../../src/app/etcd/etcd-error.ts';
+import { etcdMessages } from '../../../src/app/etcd/messages/etcd-messages.ts';
+import { JsonEncoder, JsonScanner, decodeJson } from '../../../src/app/etcd/messages/json-codec.ts';
+import type { Field, Message, MessageType } from '../../../src/app/etcd/messages/message-type.ts';
+import { PartCount } from '../../../src/app/etcd/messages/message-type.ts';
+import { decodeProtobuf } from '../../../src/app/etcd/messages/protobuf-decoder.ts';
+import { ProtobufEncoder } from '../../../src/app/etcd/messages/protobuf-encoder.ts';
+import { etcdProto } from '../../support/etcd-wire.ts';
+
+const m = etcdMessages();
+const TYPES = Object.entries({
+  TxnRequest: m.txnRequest,
+  TxnResponse: m.txnResponse,
+  WatchRequest: m.watchRequest,
+  WatchResponse: m.watchResponse,
+  LeaseTimeToLiveResponse: m.timeToLiveResponse,
+  StatusResponse: m.statusResponse,
+  MemberListResponse: m.memberListResponse,
+});
+const encoder = new ProtobufEncoder();
+
+function valueOf(field: Field, depth: number): fc.Arbitrary<unknown> {
+  switch (field.kind) {
+    case 'message':
+      return messageOf(field.type, depth + 1);
+    case 'enum':
+      return fc.constantFrom(...field.type);
+    case 'int':
+      return fc.oneof(fc.nat(200), fc.maxSafeInteger());
+    case 'bigint':
+      return fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n);
+    case 'bool':
+      return fc.boolean();
+    case 'string':
+      return fc.string({ unit: 'grapheme' });
+    case 'bytes':
+      return fc.uint8Array().map((bytes) => Buffer.from(bytes));
+  }
+}
+
+function messageOf(type: MessageType, depth = 0): fc.Arbitrary<Message> {
+  if (depth > 4) return fc.constant(type.create());
+  const lists = type.fields.map((field) => fc.array(valueOf(field, depth), { maxLength: 2 }));
+  return fc.tuple(...lists).map((values) => {
+    const message = type.create();
+    for (const [i, field] of type.fields.entries())
+      for (const value of values[i]!) type.set(message, field, value);
+    return message;
+  });
+}
+
+describe.each(TYPES)('%s', (name, type) => {
+  it('survives protobufjs and JSON unchanged', () => {
+    const theirs = etcdProto().lookupType(name);
+    const check = (message: Message): void => {
+      const decoded = theirs.decode(encoder.encode(type, message).subarray(5));
+      const bytes = Buffer.from(
+        theirs.encode(theirs.fromObject(theirs.toObject(decoded))).finish(),
+      );
+      expect(decodeProtobuf(type, bytes, 0, new PartCount())).toEqual(message);
+      const json = Buffer.from(new JsonEncoder().encode(type, message));
+      const scanner = new JsonScanner();
+      expect([
+        scanner.endOfObject(json.subarray(0, json.length >> 1)),
+        scanner.endOfObject(json),
+      ]).toEqual([0, json.length]);
+      expect(decodeJson(type, json.toString(), new PartCount())).toEqual(message);
+    };
+    fc.assert(fc.property(messageOf(type), check), { numRuns: 25 });
+  });
+});
+
+it('gives each field the number that etcd gives it', () => {
+  const bare = (name: string): string => name.replaceAll('_', '').toLowerCase();
+  const seen = new Set<MessageType>();
+  const compare = (type: MessageType, name: string): void => {
+    if (seen.has(type)) return;
+    seen.add(type);
+    for (const field of type.fields) {
+      const theirs = etcdProto().lookupType(name).fieldsById[field.number]?.resolve();
+      expect(bare(theirs?.name ?? '')).toBe(bare(field.json));
+      if (field.kind === 'message') compare(field.type, theirs?.resolvedType?.fullName ?? '');
+    }
+  };
+  for (const [name, type] of TYPES) compare(type, name);
+});
+
+it('decodes damaged input or refuses it with an EtcdError', () => {
+  const check = (message: Message, damage: [number, number][]): void => {
+    const bytes = Buffer.from(encoder.encode(m.txnRequest, message));
+    for (const [at, byte] of damage) bytes[at % bytes.length] = byte;
+    try {
+      decodeProtobuf(m.txnRequest, bytes, 5, new PartCount());
+    } catch (error) {
+      expect(error).toBeInstanceOf(EtcdError);
+    }
+  };
+  fc.assert(fc.property(messageOf(m.txnRequest), fc.array(fc.tuple(fc.nat(), fc.nat(255))), check));
+});
+
+it('refuses deep nesting', () => {
+  let txn: object = {};
+  for (let i = 0; i < 100; i++) txn = { success: [{ requestTxn: txn }] };
+  const bytes = encoder.encode(m.txnRequest, txn);
+  expect(() => decodeProtobuf(m.txnRequest, bytes, 5, new PartCount())).toThrow(
+    'too many operations',
+  );
+});
+
+it('encodes an event once for all watchers', () => {
+  let reads = 0;
+  const event = {
+    get type(): string {
+      reads++;
+      return 'DELETE';
+    },
+  };
+  const [first, second] = [1n, 1n].map((watchId) =>
+    Buffer.from(encoder.encode(m.watchResponse, { watchId, events: [event] })),
+  );
+  expect([reads, second]).toEqual([1, first]);
+});
