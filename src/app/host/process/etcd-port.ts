@@ -6,11 +6,11 @@ import { serveHttp1 } from '../../../base/env/node/net/http1-connection.ts';
 import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
 import type { ServerCertificates } from '../../../base/env/node/net/tls-upgrade.ts';
 import { isOwnMachine } from '../../../base/ip-address.ts';
-import type { EtcdApi } from '../../etcd/etcd-api.ts';
 import { ETCD_TLS_PROTOCOLS } from '../../etcd/server/etcd-connection.ts';
 import { EtcdServer } from '../../etcd/server/etcd-server.ts';
 import type { EtcdEndpoint } from '../../etcd/server/members.ts';
 import { Members } from '../../etcd/server/members.ts';
+import { EtcdServices } from '../../etcd/services/etcd-services.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { etcdAddressesOf, isWildcard } from '../../node/listen-addresses.ts';
 import { membersOf } from '../../node/members.ts';
@@ -22,21 +22,26 @@ export interface EtcdPortParts {
   readonly certificates: ServerCertificates | undefined;
   readonly stretch: StretchPassword;
   readonly isOwnName: (name: string) => boolean;
-  readonly apiOf: (database: string) => EtcdApi;
+}
+
+export interface EtcdPort extends Pick<EtcdServer, 'flush' | 'drain' | 'close'> {
+  /** Begins the background work. Call it once the node has started. */
+  start(): void;
 }
 
 /** Resolves once the port is listening, or to undefined if it is off. */
 export async function openEtcdPort(
   config: NodeConfig,
   parts: EtcdPortParts,
-): Promise<EtcdServer | undefined> {
+): Promise<EtcdPort | undefined> {
   const { etcdPort: port, clusterId, settings } = config;
   if (port === undefined) return undefined;
   const { node, sessions, certificates, stretch, isOwnName } = parts;
   const { etcdDatabase: database = FIRST_DATABASE_NAMES[0] } = settings;
+  const api = new EtcdServices({ env: node.env, sessions, database });
   const server = new EtcdServer({
     env: node.env,
-    api: parts.apiOf(database),
+    api,
     login: { host: node.login, database, stretch, rolesVersion: () => sessions.rolesVersion() },
     members: new Members({
       self: node.id,
@@ -53,11 +58,19 @@ export async function openEtcdPort(
     isOwnName,
   });
   await server.listen(clientSockets(certificates, ETCD_TLS_PROTOCOLS), etcdAddressesOf(config));
-  return server;
+  return {
+    start: () => api.start(),
+    flush: () => server.flush(),
+    drain: (maxMs) => server.drain(maxMs),
+    async close() {
+      await server.close();
+      api.stop();
+    },
+  };
 }
 
 /** Prefers the node's address in the member list, because its certificate names that one. */
-export function endpointOf(config: NodeConfig, port: number): EtcdEndpoint {
+function endpointOf(config: NodeConfig, port: number): EtcdEndpoint {
   const hosts = etcdAddressesOf(config).map(({ host }) => host);
   const known = membersOf(config).find(({ id }) => id === config.nodeId)?.host ?? config.host;
   const isKnownServed = hosts.some(

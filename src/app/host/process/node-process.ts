@@ -80,6 +80,8 @@ import { NodeBackupPorts } from '../stores/node-backup-ports.ts';
 import { CallPool } from '../workers/call-pool.ts';
 import { readRules, writtenRules } from './client-rules.ts';
 import { consoleFile } from './console-files.ts';
+import type { EtcdPort } from './etcd-port.ts';
+import { openEtcdPort } from './etcd-port.ts';
 import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
 import { makeReplay } from './replay-process.ts';
 import { SavedMembership } from './saved-membership.ts';
@@ -122,10 +124,18 @@ export async function runNode(started: NodeProcess): Promise<number> {
   process.on('uncaughtException', onFatal);
   process.on('unhandledRejection', onFatal);
   const demo = await DemoNode.ofProcess(config.nodeId);
+  const servers: { etcd?: EtcdPort | undefined } = {};
   const opened = await openNode(
     started,
     { log, counters },
-    { certificates, known, repair, onFatal, faulty: demo?.ports },
+    {
+      certificates,
+      known,
+      repair,
+      onFatal,
+      faulty: demo?.ports,
+      flushAnswers: () => servers.etcd?.flush(),
+    },
   ).catch((error: unknown) => {
     const damage = damageIn(error);
     if (damage === undefined) throw error;
@@ -150,7 +160,11 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const answer: CallHandler =
     demo?.attach(node, own) ?? ((call, caller) => own.answer(call, caller));
   const http = await startHttpServer(node, config, { log, certificates, answer, stretch });
+  const isOwnName = ownNameCheck(config, certificates);
+  const etcd = await openEtcdPort(config, { node, sessions, certificates, stretch, isOwnName });
+  servers.etcd = etcd;
   await node.start();
+  etcd?.start();
   repair.finish(node).catch(onFatal);
   finishRecovery(dir, node, log).catch(onFatal);
   known.catchUp(node, started.join, certificates).catch(onFatal);
@@ -169,7 +183,8 @@ export async function runNode(started: NodeProcess): Promise<number> {
     warn: (message, error, database) =>
       log.warn({ error: String(error), database }, `coord: ${message}`),
   });
-  log.info({ sqlPort: config.sqlPort, httpPort: config.httpPort }, 'node: started');
+  const { sqlPort, httpPort, etcdPort } = config;
+  log.info({ sqlPort, httpPort, etcdPort }, 'node: started');
   process.on('SIGHUP', () => reloadRules(node, started, log));
   const why = await Promise.race([nextSignal(), waitForRequest(dir, 'drain'), known.struckOff]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
@@ -177,7 +192,11 @@ export async function runNode(started: NodeProcess): Promise<number> {
   autoAnalyze.stop();
   learnedReads.stop();
   // A second signal ends the drain without waiting for clients.
-  if (why !== 'SIGINT') await Promise.race([node.drain(DRAIN_MAX_MS), nextSignal()]);
+  if (why !== 'SIGINT') {
+    const drained = Promise.all([etcd?.drain(DRAIN_MAX_MS), node.drain(DRAIN_MAX_MS)]);
+    await Promise.race([drained, nextSignal()]);
+  }
+  await etcd?.close();
   await http.close();
   await node.stop();
   certificates?.close();
@@ -243,6 +262,7 @@ interface ProcessServices {
   /** The fault-injecting ports. Set only in a demo. */
   readonly faulty: FaultyPorts | undefined;
   readonly onFatal: (error: unknown) => void;
+  readonly flushAnswers: () => void;
 }
 
 async function openNode(
@@ -340,6 +360,7 @@ async function openNode(
           ['port', String(config.sqlPort)],
         ]),
       })),
+    flushAnswers: surroundings.flushAnswers,
     aloneSinceMs: lockedMs,
     admission,
     saveMembership: (membership) => known.save(membership),
@@ -425,23 +446,32 @@ function startHttpServer(
   config: NodeConfig,
   { log, certificates, answer, stretch }: PageParts,
 ): Promise<HttpServer> {
-  const { host, httpPort: port, nodeId: id, settings } = config;
-  const ownMembers = membersOf(config).filter((member) => member.id === id);
-  const names = [host, os.hostname(), ...ownMembers.map((member) => member.host)].map((name) =>
-    name.toLowerCase(),
-  );
+  const { host, httpPort: port, settings } = config;
   const pages = new NodePages({
     log,
     node,
     checkCatalogs: () => checkCatalogs(node.kv, AbortSignal.timeout(CATALOG_CHECK_MS)),
     logIn: (client) => logInToMonitor(node.login, client, stretch),
-    isOwnName: (name) => names.includes(name) || certificates?.own.checkHost(name) !== undefined,
+    isOwnName: ownNameCheck(config, certificates),
     console: { file: consoleFile, answer },
     hasCertificates: certificates !== undefined,
     isNetworkInsecure: settings.isNetworkInsecure,
   });
   const refusals = new RefusalLog(log);
   return serveHttp({ host, port, certificates, refusals }, (request) => pages.answer(request));
+}
+
+/** Returns a function that checks whether a lower-case host name belongs to this machine. */
+function ownNameCheck(
+  config: NodeConfig,
+  certificates: NodeCertificates | undefined,
+): (name: string) => boolean {
+  const { host, nodeId: id } = config;
+  const ownMembers = membersOf(config).filter((member) => member.id === id);
+  const names = [host, os.hostname(), ...ownMembers.map((member) => member.host)].map((name) =>
+    name.toLowerCase(),
+  );
+  return (name) => names.includes(name) || certificates?.own.checkHost(name) !== undefined;
 }
 
 /**
