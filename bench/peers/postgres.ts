@@ -122,7 +122,7 @@ export async function startPostgres(options: PostgresOptions): Promise<Postgres>
   }
 }
 
-function findInstallation(version: string | undefined): Installation | string {
+export function findInstallation(version: string | undefined): Installation | string {
   const versions = version === undefined ? VERSIONS : [version];
   const directories = versions.map((each) => `/usr/lib/postgresql/${each}/bin`);
   const initdb = findProgram('initdb', directories);
