@@ -37,6 +37,7 @@ import type {
   SessionWith,
   YieldContext,
 } from '../state/session-context.ts';
+import { containsObjectNames } from '../../types/sql-type.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
@@ -190,6 +191,8 @@ function* copyIn(
     throw notSupported(message, 'Use INSERT statements instead.');
   }
   yield* requireExecuteOnInsert(ctx, into, ordinals, evalContext.userPrivileges);
+  // The parsers of COPY cannot wait for the catalog, which a value such as a `regrole` needs.
+  if (table.columns.some(({ type }) => containsObjectNames(type))) yield* evalContext.findObjects();
   const defaults = table.columns.flatMap((column, ordinal) => {
     if (ordinals.includes(ordinal)) return [];
     if (column.isHidden) return [{ ordinal, evaluate: () => shared.kv.uniqueInt() }];

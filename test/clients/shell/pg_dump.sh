@@ -44,7 +44,7 @@ DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE EXTENSION coord;
 REVOKE SELECT ON coord.counters FROM PUBLIC;
 CREATE TABLE member (n bigint DEFAULT coord.next('member'), lease bigint REFERENCES coord.leases ON DELETE CASCADE);
 INSERT INTO member (lease) VALUES (coord.grant_lease('1 h')), (NULL);
-INSERT INTO coord.kv (key, value, lease) SELECT int8send(n), '', lease FROM member;
+INSERT INTO coord.kv (key, value, lease) SELECT convert_to(n::text, 'UTF8'), '', lease FROM member;
 SELECT coord.name_transaction('dumped');
 SQL
 pg_dump -Fc "$1" > "$dir/coord"
