@@ -25,6 +25,7 @@ import type { Copy } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { containsObjectNames } from '../../types/sql-type.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { execPorts, executionOf, lockOptions } from '../run/execution.ts';
 import type { HistoricalReads } from '../run/historical-reads.ts';
@@ -37,7 +38,6 @@ import type {
   SessionWith,
   YieldContext,
 } from '../state/session-context.ts';
-import { containsObjectNames } from '../../types/sql-type.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
