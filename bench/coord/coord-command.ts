@@ -131,13 +131,13 @@ function leasePart(flags: CoordBenchFlags): Part {
   const unit = 'milliseconds';
   const limited = limitedTo(
     LEASE_DELAY_MAX_MS,
-    { name: 'lease-limit', title, unit, missing: () => undefined, limits: { bar: 1 } },
+    { name: 'lease-quorate', title, unit, missing: () => undefined, limits: { bar: 1 } },
     cell(quorate),
   );
   const etcdCell = cell(etcd);
-  const sqlCell = cell(sqlSide(flags));
+  const sqlCell = cell(sqlSide(flags, 'bench_leased'));
   const targets = [
-    targetOf({ name: 'lease-etcd', title, unit }, 'lease-limit', etcdCell.name),
+    targetOf({ name: 'lease-etcd', title, unit }, 'lease-quorate', etcdCell.name),
     targetOf({ name: 'sql-lease', title: `SQL: ${title}`, unit }, sqlCell.name, etcdCell.name),
   ];
   return joined(limited, { cells: [etcdCell, sqlCell], targets });
@@ -160,7 +160,7 @@ function inSql(
   { name, title, unit }: Comparison,
   measurement: Measurement,
 ): Part {
-  const cell = cellOf(name, sqlSide(flags), measurement, UNTARGETED_SHARE);
+  const cell = cellOf(name, sqlSide(flags, 'bench_keys'), measurement, UNTARGETED_SHARE);
   const comparison = { name: `sql-${name}`, title: `SQL: ${title}`, unit };
   return { cells: [cell], targets: [targetOf(comparison, cell.name, `${name}, etcd`)] };
 }

@@ -11,6 +11,7 @@ import type { CellRun, Sample } from '../targets/benchmark-target.ts';
 import type { Resources } from '../targets/resources.ts';
 import { SqlFailure } from '../workload.ts';
 import type { Coordinator, OnFailure } from './coordinator.ts';
+import type { KeyTable } from './sql-coordinator.ts';
 import { SQL_SCHEMA, SqlCoordinator } from './sql-coordinator.ts';
 import type { Trial } from './window.ts';
 import { Window } from './window.ts';
@@ -85,7 +86,7 @@ export function etcdApiSides<C extends Coordinator>(
   ];
 }
 
-export function sqlSide(flags: CoordBenchFlags): Side {
+export function sqlSide(flags: CoordBenchFlags, table: KeyTable): Side {
   const start: Side['start'] = async (resources) => {
     const cluster = await quorateOf(resources, flags);
     const { target } = cluster;
@@ -94,7 +95,10 @@ export function sqlSide(flags: CoordBenchFlags): Side {
         for (const statement of SQL_SCHEMA) await session.query(statement);
       }),
     );
-    return { pids: pidsOf(cluster), connect: (onFailure) => new SqlCoordinator(target, onFailure) };
+    return {
+      pids: pidsOf(cluster),
+      connect: (onFailure) => new SqlCoordinator(target, table, onFailure),
+    };
   };
   return { name: 'Quorate SQL', start };
 }

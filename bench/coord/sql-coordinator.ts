@@ -1,27 +1,26 @@
-/** The measured operations through Quorate's `coord` extension. Keys are rows of an ordinary table. */
+/** The measured operations through Quorate's `coord` extension. Keys are rows of ordinary tables. */
 import { QuorateError } from '../../src/base/errors.ts';
 import type { DriverSession, Target } from '../driver/target.ts';
 import type { Field, Session, Statement } from '../workload.ts';
 import type { Contender, Coordinator, Lease, OnFailure, Watcher, Write } from './coordinator.ts';
 import { MEMBERS } from './coordinator.ts';
 
+/** The table that is watched. Leased keys have their own, so that other writes do not pay for the foreign key. */
+export type KeyTable = 'bench_keys' | 'bench_leased';
+
 export const SQL_SCHEMA = [
   'CREATE EXTENSION IF NOT EXISTS coord',
-  `CREATE TABLE bench_keys (
-     key text PRIMARY KEY, value text, lease bigint REFERENCES coord.leases ON DELETE CASCADE)`,
-  'CREATE INDEX ON bench_keys (lease) WHERE lease IS NOT NULL',
+  'CREATE TABLE bench_keys (key text PRIMARY KEY, value text)',
+  'CREATE TABLE bench_leased (key text PRIMARY KEY, lease bigint REFERENCES coord.leases ON DELETE CASCADE)',
+  'CREATE INDEX ON bench_leased (lease)',
 ];
 
 const PUT = {
   name: 'put',
   text: 'INSERT INTO bench_keys VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
 };
-const PUT_LEASED = { name: 'put_leased', text: "INSERT INTO bench_keys VALUES ($1, '', $2)" };
+const PUT_LEASED = { name: 'put_leased', text: 'INSERT INTO bench_leased VALUES ($1, $2)' };
 const REVISION = { name: 'revision', text: 'SELECT coord.revision()' };
-const WATCH = {
-  name: 'watch',
-  text: "SELECT revision, op, key->>'key', new->>'value' FROM coord.watch('bench_keys', after => $1)",
-};
 const GRANT = { name: 'grant', text: 'SELECT coord.grant_lease($1)' };
 const RENEW = { name: 'renew', text: 'SELECT coord.renew_lease($1)' };
 const REVOKE = { name: 'revoke', text: 'SELECT coord.revoke_lease($1)' };
@@ -30,16 +29,18 @@ const UNLOCK = { name: 'unlock', text: 'SELECT coord.unlock($1, $2)' };
 
 export class SqlCoordinator implements Coordinator {
   readonly #target: Target;
+  readonly #table: KeyTable;
   readonly #onFailure: OnFailure;
   readonly #opened: Promise<DriverSession>[] = [];
 
-  constructor(target: Target, onFailure: OnFailure) {
+  constructor(target: Target, table: KeyTable, onFailure: OnFailure) {
+    this.#table = table;
     this.#target = target;
     this.#onFailure = onFailure;
   }
 
   async leaderOf(data: 'keys' | 'locks'): Promise<number | undefined> {
-    const table = data === 'keys' ? 'bench_keys' : 'coord.locks';
+    const table = data === 'keys' ? this.#table : 'coord.locks';
     const [ranges] = await (await this.#connect(0)).query(`SHOW RANGES FROM TABLE ${table}`);
     const [, , , nodeId] = ranges?.rows[0] ?? [];
     return Number(nodeId) > 0 ? Number(nodeId) - 1 : undefined;
@@ -52,7 +53,8 @@ export class SqlCoordinator implements Coordinator {
 
   async watch(member: number, watchers: readonly Watcher[]): Promise<void> {
     const session = await this.#connect(member);
-    poll(session, await valueOf(session, REVISION, []), watchers).catch(this.#onFailure);
+    const from = await valueOf(session, REVISION, []);
+    poll(session, this.#table, from, watchers).catch(this.#onFailure);
   }
 
   async contender(member: number, lockName: string, ttlSeconds: number): Promise<Contender> {
@@ -92,9 +94,16 @@ export class SqlCoordinator implements Coordinator {
 }
 
 /** Passes events to the watchers until the session is closed, and then rejects. */
-async function poll(session: Session, from: Field, watchers: readonly Watcher[]): Promise<never> {
+async function poll(
+  session: Session,
+  table: KeyTable,
+  from: Field,
+  watchers: readonly Watcher[],
+): Promise<never> {
+  const text = `SELECT revision, op, key->>'key', new->>'value' FROM coord.watch('${table}', after => $1)`;
+  const statement = { name: 'watch', text };
   for (let after = from; ;) {
-    const { rows } = await session.execute(WATCH, [after]);
+    const { rows } = await session.execute(statement, [after]);
     for (const [revision = null, op, key, value] of rows) {
       after = revision;
       const bytes = Buffer.from(value ?? '');
