@@ -57,8 +57,12 @@ export class NewIds {
       const message = `cannot restore more than ${IDS_MAX} different OIDs with one statement`;
       throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
     }
-    let next = yield* wait(this.#objectIds.reserve(wanted.size));
-    for (const id of Float64Array.from(wanted).sort()) this.#new.set(id, next++);
+    const sorted = Float64Array.from(wanted).sort();
+    let next: number;
+    // Another cluster can hand out the same ids. A restored lease is recognized only by its table's new id.
+    do next = yield* wait(this.#objectIds.reserve(wanted.size));
+    while (keepsAny(sorted, next));
+    for (const id of sorted) this.#new.set(id, next++);
   }
 
   /**
@@ -91,4 +95,8 @@ export class NewIds {
     }
     return renumbered;
   }
+}
+
+function keepsAny(ids: Float64Array, firstNew: number): boolean {
+  return ids.some((id, i) => id === firstNew + i);
 }

@@ -164,8 +164,8 @@ export function* detachLease(txn: KvTxn, tables: LeaseTables, id: bigint): Steps
 
 function hasUserCascades({ leases, locks, queue, keys }: LeaseTables): boolean {
   const own = [locks, queue, keys].map(({ table }) => table.id);
-  const { referencedBy = [], triggers } = leases.table;
-  return triggers !== undefined || referencedBy.some(({ tableId }) => !own.includes(tableId));
+  const { referencedBy = [] } = leases.table;
+  return referencedBy.some(({ tableId }) => !own.includes(tableId));
 }
 
 function countUnmarked(leases: readonly Lease[]): number {

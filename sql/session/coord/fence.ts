@@ -84,7 +84,7 @@ function* checkGrant(
   return { ...asked, owner: found.owner };
 }
 
-/** Reads a row so that a later write, such as a renewal, neither conflicts with the transaction nor waits for it. */
+/** Reads a row so that a later write neither conflicts with the transaction nor waits for it. */
 function* readUnvalidated(
   { txn }: TransactionBlock,
   key: Key,

@@ -72,6 +72,10 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'The [fencing token](coord.md#fencing) is stale, or a write to a `fenced_by` table has none.',
     'Do not retry with the same token. Acquire the lock again.',
   ],
+  '55Q02': [
+    'The [lease](coord.md#leases) has expired, has been revoked, or was never committed.',
+    'Stop the work that the lease protected, and get a new lease.',
+  ],
   '57P01': [
     'The node is stopping, or an administrator terminated the session. A node also ends a session that may have lost advisory locks or notifications in a network partition.',
     'Connect to another node. Take the locks and run `LISTEN` again.',
