@@ -138,7 +138,7 @@ export const COUNTER_DESCRIPTIONS = {
   "etcd's API": {
     etcdCalls: 'Calls through gRPC and the JSON gateway. A stream counts once.',
     etcdCallsFailed: 'Calls that ended with an error, except those that the client cancelled.',
-    etcdCallsNow: 'Calls in progress, including streams and lock waits.',
+    etcdCallsOpenNow: 'Calls in progress, including streams and lock waits.',
     etcdConnectionsNow: 'Open connections to the etcd port.',
     etcdWatchersNow: 'Open watches. One stream can carry many.',
     etcdWatchEvents: 'Events sent to watches.',

@@ -92,7 +92,7 @@ export class Counters implements AllDescribed<Counters> {
 
   etcdCalls = 0;
   etcdCallsFailed = 0;
-  etcdCallsNow = 0;
+  etcdCallsOpenNow = 0;
   etcdConnectionsNow = 0;
   etcdWatchersNow = 0;
   etcdWatchEvents = 0;

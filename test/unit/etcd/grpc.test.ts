@@ -20,7 +20,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await wire.close();
-  await until('all calls to end', () => wire.local.counters.etcdCallsNow === 0);
+  await until('all calls to end', () => wire.local.counters.etcdCallsOpenNow === 0);
   expect([wire.errors, wire.local.counters.etcdWatchersNow]).toEqual([[], 0]);
 });
 
@@ -121,7 +121,7 @@ it('cancels the handler when the deadline passes, and counts the call until the 
   wire.skewMs = 5000;
   expect(await result).toMatchObject({ status: 4 });
   await aborted;
-  expect(wire.local.counters.etcdCallsNow).toBe(1);
+  expect(wire.local.counters.etcdCallsOpenNow).toBe(1);
   finish();
 });
 

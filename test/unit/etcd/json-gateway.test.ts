@@ -90,6 +90,7 @@ it.each([
   ['/v3/kv/put', '[]', 400, 'not a JSON object'],
   ['/v3/kv/put', `{"key":"${'a'.repeat(4 << 20)}"}`, 400, 'request is too large'],
   ['/v3/kv/txn', '{"success":[{"request_txn":'.repeat(100), 400, 'too many operations'],
+  ['/v3/kv/put', `{"other":${'['.repeat(100_000)}`, 400, 'too many operations'],
   ['/v3/auth/authenticate', '{"password":secret}', 400, 'not valid JSON"'],
   ['/v3/maintenance/snapshot', '', 501, 'BACKUP'],
   ['/v2/keys/a', '', 501, 'version 3'],

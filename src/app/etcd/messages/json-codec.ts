@@ -3,15 +3,22 @@
  * by name, and default values omitted. A request may also give an integer or an enum as a number.
  */
 import type { Field, Message, MessageType, PartCount } from './message-type.ts';
-import { NESTING_MAX, isDefault, malformed, tooManyParts } from './message-type.ts';
+import { NESTING_MAX, PARTS_MAX, isDefault, malformed, tooManyParts } from './message-type.ts';
 
-const [QUOTE, BACKSLASH, OPEN_BRACE, CLOSE_BRACE] = [0x22, 0x5c, 0x7b, 0x7d];
+const QUOTE = 0x22;
+const OPEN_BRACKET = 0x5b;
+const BACKSLASH = 0x5c;
+const OPEN_BRACE = 0x7b;
+const CLOSE_BRACE = 0x7d;
+/** Bounds what `JSON.parse` allocates, which happens before the parts of the request are counted. */
+const CONTAINERS_MAX = 4 * PARTS_MAX;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs;
 
 /** Finds the end of each JSON object in a request body, which may arrive in any pieces. */
 export class JsonScanner {
   #at = 0;
   #depth = 0;
+  #containerCount = 0;
   #isInString = false;
 
   /** False if only white space has arrived since the last object. */
@@ -30,14 +37,17 @@ export class JsonScanner {
         if (byte === BACKSLASH) this.#at++;
         else if (byte === QUOTE) this.#isInString = false;
       } else if (byte === OPEN_BRACE) {
-        if (++this.#depth > NESTING_MAX + 1) throw tooManyParts();
+        if (++this.#depth > NESTING_MAX + 1 || ++this.#containerCount > CONTAINERS_MAX)
+          throw tooManyParts();
       } else if (this.#depth === 0) {
         if (byte > 0x20) throw malformed('it is not a JSON object');
+      } else if (byte === OPEN_BRACKET) {
+        if (++this.#containerCount > CONTAINERS_MAX) throw tooManyParts();
       } else if (byte === QUOTE) {
         this.#isInString = true;
       } else if (byte === CLOSE_BRACE && --this.#depth === 0) {
         const end = this.#at;
-        this.#at = 0;
+        this.#at = this.#containerCount = 0;
         return end;
       }
     }

@@ -4,7 +4,7 @@ import { EtcdError } from '../etcd-error.ts';
 /** A nested Txn takes two levels. */
 export const NESTING_MAX = 128;
 /** Limit on the nested messages and list elements of one request. Each takes far more memory than its encoding. */
-const PARTS_MAX = 16_384;
+export const PARTS_MAX = 16_384;
 
 /** An `int` is a 64-bit integer as a number, which is rounded above 2^53. A `bigint` is exact. */
 export type Scalar = 'int' | 'bigint' | 'bool' | 'bytes' | 'string';

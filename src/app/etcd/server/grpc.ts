@@ -15,7 +15,7 @@ import type { Client } from './etcd-login.ts';
 import type { Method } from './methods.ts';
 import { unsupportedCall } from './methods.ts';
 
-/** The same limit as in etcd: 1.5 MiB for a request, and room for overhead. */
+/** As in etcd, this is 1.5 MiB for a request, and room for overhead. */
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
 /** With this many bytes, percent-encoded, the trailers still fit into one frame. */
 const STATUS_TEXT_BYTES_MAX = 4096;

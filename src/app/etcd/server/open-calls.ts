@@ -44,7 +44,7 @@ export class OpenCalls {
       throw etcdError('overloaded');
     call.slot = this.#calls.push(call) - 1;
     client.callCount++;
-    this.#counters.etcdCallsNow++;
+    this.#counters.etcdCallsOpenNow++;
   }
 
   /** Accounts for more memory of requests, or for less if `bytes` is negative. */
@@ -63,7 +63,7 @@ export class OpenCalls {
     }
     call.slot = -1;
     call.client.callCount--;
-    this.#counters.etcdCallsNow--;
+    this.#counters.etcdCallsOpenNow--;
   }
 
   check(nowMs: number): void {
