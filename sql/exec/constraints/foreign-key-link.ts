@@ -11,6 +11,8 @@ import type {
 } from '../../catalog/descriptors.ts';
 import { isPlainIndex, referencedIndex } from '../../catalog/descriptors.ts';
 import { ENDED_ORDINAL, isLeaseTable } from '../../catalog/tables/lease-table.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { isScalarType } from '../../types/sql-type.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -188,7 +190,7 @@ export class ForeignKeyLink {
     let best: Access | undefined;
     for (const codec of [new IndexCodec(table, table.primary), ...indexes]) {
       const { index } = codec;
-      if (index.isBuilding === true || !isPlainIndex(index)) continue;
+      if (index.isBuilding === true || !hasAllReferences(table, index)) continue;
       const places: number[] = [];
       for (const { columnId } of index.columns) {
         const place = this.key.columnIds.indexOf(columnId);
@@ -289,4 +291,15 @@ export function linkOf(
   const link = new ForeignKeyLink(from, key, to, tree);
   links.set(key, link);
   return link;
+}
+
+/** A partial index qualifies if it leaves out only the NULLs of its first column, because those reference nothing. */
+function hasAllReferences(table: TableDescriptor, index: IndexDescriptor): boolean {
+  const { where, columns } = index;
+  if (where === undefined) return isPlainIndex(index);
+  if (columns[0] === undefined || !isPlainIndex({ ...index, where: undefined })) return false;
+  const { name, type } = columnById(table, columns[0].columnId);
+  const test = parseExpression(where);
+  if (test.kind !== 'is null' || !test.negated || test.operand.kind !== 'column ref') return false;
+  return isScalarType(type) && test.operand.parts.length === 1 && test.operand.parts[0] === name;
 }
