@@ -43,20 +43,9 @@ export function isLive(leases: TableCodec, { isEnded, tableId }: Lease): boolean
   return !isEnded && tableId === leases.table.id;
 }
 
-/** Whether a role may renew, revoke or lock with the lease, or attach a key to it. */
+/** Whether a role may renew, revoke or lock with the lease. */
 export function mayUse(role: RolePrivileges, { owner }: Lease): boolean {
   return role.hasPrivilegesOf(owner);
-}
-
-/** Judges a stored row of `coord.leases`, or its absence. It is synchronous, so a row program can call it. */
-export function leaseStatus(
-  leases: TableCodec,
-  stored: KvRow | undefined,
-  role: RolePrivileges,
-): 'usable' | 'ended' | 'denied' {
-  const lease = stored && readLease(leases, stored);
-  if (lease === undefined || !isLive(leases, lease)) return 'ended';
-  return mayUse(role, lease) ? 'usable' : 'denied';
 }
 
 export function* liveLease(txn: KvTxn, leases: TableCodec, id: bigint): Steps<Lease | undefined> {
