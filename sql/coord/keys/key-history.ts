@@ -7,7 +7,7 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import { asBuffer } from '../../../src/base/bytes.ts';
-import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../../src/base/kv/keyspace.ts';
+import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN, tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { runTransaction, type RunOptions } from '../../../src/base/kv/run-transaction.ts';
@@ -90,13 +90,16 @@ export class KeyHistory {
   /** Gives up the history that is older than an hour or compacted. It must be called every few minutes. */
   async advance(compacted: number): Promise<void> {
     const { kv, signal } = this.#ports;
-    const { span, leases } = this.#tables;
-    const keptMs = (await kv.sizeOf(span)) > STORE_BYTES_MAX ? SHORT_HISTORY_MS : HISTORY_MS;
+    const { span, keys, state } = this.#tables;
+    const bytes = await kv.sizeOf(span);
+    let leaseBytes = bytes;
+    for (const { table } of [keys, state]) leaseBytes -= await kv.sizeOf(tableSpan(table.id));
+    const keptMs = bytes > STORE_BYTES_MAX ? SHORT_HISTORY_MS : HISTORY_MS;
     const cutoff = Math.max(addMs(kv.now(), -keptMs), compacted - 1, this.origin) as Timestamp;
     const position = await this.#tryPositionAt(cutoff);
     let target = position?.ts ?? TS_ZERO;
     // Clients start watches at the current revision, however old it is, and expect its events.
-    if (position !== undefined && (await kv.sizeOf(leases.span)) < RENEWALS_BYTES_MAX)
+    if (position !== undefined && leaseBytes < RENEWALS_BYTES_MAX)
       target = (position.revision - 1) as Timestamp;
     const owner = ownerOf(this.#tables);
     if (!(await kv.protections.advance(owner, target, signal)))

@@ -14,7 +14,7 @@ const KEY_VALUE_BYTES = 256;
 
 type Sized = Pick<KeyValue, 'key' | 'value'>;
 
-export function sizeOfKeyValue({ key, value }: Sized): number {
+function sizeOfKeyValue({ key, value }: Sized): number {
   return KEY_VALUE_BYTES + key.length + value.length;
 }
 

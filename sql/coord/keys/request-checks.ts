@@ -6,6 +6,10 @@ import type { KeyRange, PutRequest, RequestOp, TxnRequest } from './key-requests
 /** The defaults of etcd's `--max-txn-ops` and `--max-request-bytes`. */
 const OPERATIONS_MAX = 128;
 const REQUEST_BYTES_MAX = 1.5 * 2 ** 20;
+/** Bounds the checks and range reads that compare each operation with all others. */
+const NESTED_OPERATIONS_MAX = 4096;
+/** A row program runs in one synchronous step of the leader. */
+const PROGRAM_OPERATIONS_MAX = 512;
 /** About what protobuf adds to the keys and values of an operation. */
 const OPERATION_BYTES = 8;
 
@@ -25,13 +29,14 @@ export class TxnSummary {
   }
 
   get fitsProgram(): boolean {
-    return !this.needsScans && !this.readsPast && this.operations <= 4 * OPERATIONS_MAX;
+    return !this.needsScans && !this.readsPast && this.operations <= PROGRAM_OPERATIONS_MAX;
   }
 }
 
 export function checkTxn(request: TxnRequest): TxnSummary {
   const summary = new TxnSummary();
   checkBranches(request, OPERATIONS_MAX, summary);
+  if (summary.operations > NESTED_OPERATIONS_MAX) throw new KeyError('too_many_operations');
   if (!summary.writes) return summary;
   if (summary.operations > 1) {
     writesOf(request.success);

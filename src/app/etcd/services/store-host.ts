@@ -216,10 +216,7 @@ export class StoreHost {
       this.#problem = undefined;
     } catch (error) {
       if (error instanceof SchemaMismatch) this.#ports.catalog.forget(error.tableId);
-      const isTransient =
-        error instanceof KvError ||
-        (error instanceof SqlError && error.sqlState === SQLSTATE.CANNOT_CONNECT_NOW);
-      if (isTransient || this.signal.aborted || this.#problem === String(error)) return;
+      if (isTransient(error) || this.signal.aborted || this.#problem === String(error)) return;
       this.#problem = String(error);
       log.warn({ error: this.#problem }, 'etcd: the keys are unavailable');
     } finally {
@@ -235,4 +232,10 @@ function admit(version: KeyCatalogVersion, { user, pinned }: Caller, needed: str
     throw permissionDenied();
   for (const letter of needed) if (!privileges.includes(letter)) throw permissionDenied();
   return role;
+}
+
+/** The node reports a start-up or a lost quorum elsewhere. */
+function isTransient(error: unknown): boolean {
+  if (!(error instanceof SqlError)) return error instanceof KvError;
+  return error.sqlState === SQLSTATE.CANNOT_CONNECT_NOW || error.sqlState === SQLSTATE.SYSTEM_ERROR;
 }

@@ -11,7 +11,7 @@ import type { ChangeBatch } from '../../../base/kv/shared-feed/change-source.ts'
 import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
 import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
-import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { WatchCreateRequest, WatchResponse } from '../etcd-api.ts';
 import type { KeyStore } from './store-host.ts';
 
@@ -58,6 +58,8 @@ export class Watcher {
   #wanted = TS_ZERO;
   /** The revision of a progress notification that is due. */
   #notifiesAt: number | undefined;
+  readonly #unfinished: KeyChange[] = [];
+  #unfinishedBytes = 0;
   #isQuiet = true;
   #isClosed = false;
 
@@ -122,7 +124,7 @@ export class Watcher {
     for (;;) {
       try {
         const batch = await this.#subscription.next();
-        const { changes, resolved } = isWhole(batch) ? batch : await this.#complete(batch);
+        const [changes, resolved] = [this.#wholeRevisions(batch), batch.resolved];
         const { filters } = this.request;
         if (filters.length === 0) return { changes, resolved };
         const isSent = ({ isDelete }: KeyChange): boolean =>
@@ -135,19 +137,24 @@ export class Watcher {
     }
   }
 
-  /** Reads the rest of the large revision with which a batch ends. */
-  async #complete(first: ChangeBatch<KeyChange>): Promise<ChangeBatch<KeyChange>> {
-    const changes = [...first.changes];
-    for (let bytes = 0, batch = first; ;) {
-      const { ts } = must(changes.at(-1));
-      if (ts <= batch.resolved) return { changes, resolved: batch.resolved };
-      if (bytes > REVISION_BYTES_MAX) throw new Compacted(ts + 1);
-      batch = await this.#subscription.next();
-      for (const change of batch.changes) {
-        changes.push(change);
-        bytes += change.bytes;
-      }
+  /** Keeps the beginning of a revision that continues in the next batch, and returns the whole ones. */
+  #wholeRevisions({ changes, resolved }: ChangeBatch<KeyChange>): readonly KeyChange[] {
+    const end = changes.findLastIndex(({ ts }) => ts <= resolved) + 1;
+    if (end === changes.length && this.#unfinished.length === 0) return changes;
+    let whole: readonly KeyChange[] = changes.slice(0, end);
+    if ((this.#unfinished[0]?.ts ?? TS_MAX) <= resolved)
+      whole = this.#takeUnfinished().concat(whole);
+    for (const change of changes.slice(end)) {
+      this.#unfinished.push(change);
+      this.#unfinishedBytes += change.bytes;
+      if (this.#unfinishedBytes > REVISION_BYTES_MAX) throw new Compacted(change.ts + 1);
     }
+    return whole;
+  }
+
+  #takeUnfinished(): KeyChange[] {
+    this.#unfinishedBytes = 0;
+    return this.#unfinished.splice(0);
   }
 
   async #skipCollected(): Promise<void> {
@@ -156,6 +163,7 @@ export class Watcher {
     this.#subscription.close();
     this.#subscription = this.store.feed.subscribe(this.#span, after);
     this.position = after;
+    this.#takeUnfinished();
     this.#subscription.wakeAt(this.#wanted);
   }
 
@@ -198,8 +206,4 @@ export class Watcher {
     }
     this.#output.onAdvance(this);
   }
-}
-
-function isWhole({ changes, resolved }: ChangeBatch<KeyChange>): boolean {
-  return (changes.at(-1)?.ts ?? TS_ZERO) <= resolved;
 }
