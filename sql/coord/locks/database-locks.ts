@@ -6,6 +6,7 @@ import { must } from '../../../src/base/assert.ts';
 import { untilAborted } from '../../../src/base/cancellation.ts';
 import type { KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import type { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
 import type { Subscription } from '../../../src/base/kv/shared-feed/subscription.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -28,6 +29,8 @@ export interface LockCall extends Omit<LockRequest, 'callId'> {
   readonly signal: AbortSignal;
   /** Called when the wait begins. The returned signal ends the wait. Without this function, the call does not wait. */
   readonly beginWait?: (() => AbortSignal) | undefined;
+  /** Makes the call one round of a long poll. Its request stays in the queue, however the call ends. */
+  readonly timeoutMs?: number | undefined;
 }
 
 interface Decision {
@@ -46,18 +49,26 @@ export class DatabaseLocks {
     this.#ports = ports;
   }
 
-  /** Returns the token, or undefined if the lock is taken and the call does not wait. A call that fails is undone. */
+  /** Returns the token, or undefined if the call does not wait or times out. Only a long poll survives a failure. */
   async acquire(call: LockCall): Promise<bigint | undefined> {
-    const { name, lease, value, role, checked, signal, beginWait } = call;
-    const request = { name, lease, value, role, callId: this.#ports.database.kv.uniqueInt() };
+    const { name, lease, value, role, checked, signal, beginWait, timeoutMs } = call;
+    const { env, database } = this.#ports;
+    const callId = timeoutMs === undefined ? database.kv.uniqueInt() : null;
+    const request = { name, lease, value, role, callId };
+    const timedOut = new AbortController();
+    let timer: Timer | undefined;
     // The caller's signal does not cancel a transaction, so that the withdrawal cannot overtake its commit.
     let deciding = this.#decide(request, beginWait === undefined ? 'try' : 'wait', checked);
     try {
       let decision = await untilAborted(deciding, signal);
       if (typeof decision.outcome === 'bigint') return decision.outcome;
-      if (beginWait === undefined) return undefined;
-      this.#ports.env.counters.coordLockWaits++;
-      const waitSignal = beginWait();
+      if (beginWait === undefined || timeoutMs === 0) return undefined;
+      env.counters.coordLockWaits++;
+      let waitSignal = beginWait();
+      if (timeoutMs !== undefined) {
+        timer = env.scheduler.after(timeoutMs, () => timedOut.abort());
+        waitSignal = AbortSignal.any([waitSignal, timedOut.signal]);
+      }
       while (decision.outcome === 'queued') {
         const token = await this.#waitForChange(request, decision, waitSignal);
         if (token !== undefined) return token;
@@ -66,8 +77,11 @@ export class DatabaseLocks {
       if (decision.outcome === 'not queued') throw removedFromQueue(request);
       return decision.outcome;
     } catch (error) {
-      await this.#withdraw(request, deciding);
+      if (timedOut.signal.aborted) return undefined;
+      if (callId !== null) await this.#withdraw(request, deciding);
       throw error;
+    } finally {
+      timer?.cancel();
     }
   }
 

@@ -28,7 +28,7 @@ export interface Claim {
   readonly value: string | null;
   /**
    * The call whose cancellation removes the row. A repeated call takes over a queue entry. It clears the id of a held
-   * lock, because either call may then have returned the token.
+   * lock, because either call may then have returned the token. A long poll has no id.
    */
   readonly callId: bigint | null;
 }

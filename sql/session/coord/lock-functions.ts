@@ -4,11 +4,12 @@ import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
+import { msOf } from '../../coord/leases/lease-rows.ts';
 import { leaseTablesIn } from '../../coord/leases/lease-tables.ts';
 import { unlock } from '../../coord/locks/lock-queue.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Datum, Row } from '../../types/datum.ts';
+import type { Datum, Interval, Row } from '../../types/datum.ts';
 import type { SessionTimer } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -19,18 +20,19 @@ import { requireRowAllowed, writableBlock } from './row-access.ts';
 
 const LOCK_NAME_BYTES_MAX = 1024;
 const LOCK_VALUE_BYTES_MAX = 1 << 20;
-const SIGNATURE = '(name text, lease bigint, value text DEFAULT NULL) RETURNS bigint';
+const TIMEOUT_MAX_MS = 3_600_000;
+const PARAMETERS = 'name text, lease bigint, value text DEFAULT NULL';
 
 export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
   {
     symbol: 'lock',
-    declaration: `lock${SIGNATURE}`,
+    declaration: `lock(${PARAMETERS}, timeout interval DEFAULT NULL) RETURNS bigint`,
     hasLastingEffects: true,
     run: (ctx, args) => acquire(ctx, args, 'lock'),
   },
   {
     symbol: 'try_lock',
-    declaration: `try_lock${SIGNATURE}`,
+    declaration: `try_lock(${PARAMETERS}) RETURNS bigint`,
     hasLastingEffects: true,
     run: (ctx, args) => acquire(ctx, args, 'try_lock'),
   },
@@ -62,6 +64,7 @@ function* acquire(
   const name = nameArgument(args[0], 'lock name', LOCK_NAME_BYTES_MAX);
   const lease = required(args[1], 'lease id') as bigint;
   const value = valueArgument(args[2]);
+  const timeoutMs = timeoutArgument(args[3]);
   const block = writableBlock(ctx, fn);
   if (fn === 'lock') requireUnused(block);
   const role = yield* currentRole(ctx);
@@ -73,7 +76,7 @@ function* acquire(
   const beginWait = fn === 'lock' ? () => limit.begin() : undefined;
   try {
     const call = { name, lease, value, role, checked: fence, signal: ctx.signal, beginWait };
-    return (yield* wait(locks.acquire(call))) ?? null;
+    return (yield* wait(locks.acquire({ ...call, timeoutMs }))) ?? null;
   } finally {
     limit.end();
   }
@@ -108,6 +111,16 @@ function valueArgument(value: Datum | undefined): string | null {
   if (Buffer.byteLength(value) <= LOCK_VALUE_BYTES_MAX) return value;
   throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'lock value is too long', {
     hint: `Use at most ${LOCK_VALUE_BYTES_MAX} bytes.`,
+  });
+}
+
+function timeoutArgument(value: Datum | undefined): number | undefined {
+  if (value === null || value === undefined) return undefined;
+  const ms = msOf(value as Interval);
+  if (ms >= 0 && ms <= TIMEOUT_MAX_MS) return ms;
+  const message = 'argument "timeout" must be between 0 and 1 hour';
+  throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, {
+    hint: 'Omit it to wait without a limit.',
   });
 }
 
