@@ -78,7 +78,7 @@ module.exports = {
       name: 'entry-points-are-on-top',
       severity: 'error',
       from: { path: '^src/app/' },
-      to: { path: '^src/(bin|build|testing)/' },
+      to: { path: '^src/(bin|build|coord|testing)/' },
     },
     {
       name: 'only-commands-use-the-host',
@@ -87,6 +87,7 @@ module.exports = {
       to: { path: '^src/app/host/' },
     },
     only('base', `^${BASICS}`, `^${BASICS}`),
+    only('coord-client', '^src/coord/', '^src/coord/'),
     only('ports', '^src/base/env/[^/]+$', `^(${BASICS}|src/base/env/)`),
     only('kv', '^src/base/kv/', `^(${BASICS}|src/base/kv/)`),
     only(

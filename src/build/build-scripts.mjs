@@ -120,6 +120,20 @@ async function buildTestingEntries(dir, names) {
   );
 }
 
+/** Builds the entry points of `quorate/coord`. The one for `import` re-exports the one for `require`. */
+export async function buildCoordEntries(dir) {
+  const file = path.join(dir, 'entry.cjs');
+  const { output } = await build({
+    ...entryOf(file, `export * from './index.js';`, []),
+    output: { file, format: 'cjs', strict: true },
+  });
+  const names = output[0].exports.join(', ');
+  write(
+    path.join(dir, 'entry.js'),
+    `import coord from './entry.cjs';\nexport const { ${names} } = coord;\n`,
+  );
+}
+
 /** Returns build options for a virtual entry module with the source `text`, located next to `file`. */
 function entryOf(file, text, plugins) {
   const id = `${file}.mjs`;

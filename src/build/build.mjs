@@ -9,13 +9,15 @@ import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { buildModules, buildTypes, write } from './build-modules.mjs';
 import { buildPage } from './build-page.mjs';
-import { buildScripts } from './build-scripts.mjs';
+import { buildCoordEntries, buildScripts } from './build-scripts.mjs';
 
 export async function buildAll(root) {
   const dist = path.join(root, 'dist');
   rmSync(dist, { recursive: true, force: true });
   buildModules(root, sourcesIn(root));
   buildTypes(root, 'src/testing/index.ts');
+  buildTypes(root, 'src/coord/index.ts');
+  await buildCoordEntries(path.join(dist, 'src/coord'));
   await settleChoices(path.join(dist, 'sql/parser/grammar/choices.js'));
   const standIns = await buildScripts(dist);
   await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);

@@ -62,7 +62,7 @@ afterAll(() => fs.rmSync(dir, { recursive: true, force: true }));
 
 it('has the compiled program, and neither tests nor sources', () => {
   const compiled =
-    /^dist\/(src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/testing\/.*\.d\.c?ts$/;
+    /^dist\/(src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
   const page = 'dist/src/app/console/page/';
   const data = /^dist\/(src|sql)\/.*\/data\/[a-z-]+\.json$/;
   const others = files.filter(
@@ -125,6 +125,15 @@ it('exports the same API to import and require, with line numbers and names in s
   });
 });
 
+it('exports the same coordination client to import and require, without pg', () => {
+  const said = runModule(`
+    import { createRequire } from 'node:module';
+    import * as imported from 'quorate/coord';
+    const required = createRequire(process.cwd() + '/')('quorate/coord');
+    console.log(Object.keys(required).filter((name) => required[name] === imported[name]).sort().join());`);
+  expect(said).toBe('CoordError,campaign,lease,observeLeader,transaction,watch,withLock\n');
+});
+
 it('starts from the bytecode cached at installation, for any heap size', () => {
   const script = `
     import { runScript } from 'quorate/dist/src/bin/cached-script.js';
@@ -146,13 +155,17 @@ it.each([
   const file = path.join(dir, name);
   const text = `
     import { createCluster } from 'quorate/testing';
-    export const wrong = createCluster({ nodes: 'three' });`;
+    import { lease, type Pool } from 'quorate/coord';
+    declare global { interface AbortSignal {} } // From the types of Node.js or the DOM.
+    export const wrong = createCluster({ nodes: 'three' });
+    export const alsoWrong = async (pool: Pool): Promise<string> => (await lease(pool)).id;`;
   fs.writeFileSync(file, text);
   const lib = ['lib.es2022.d.ts'];
   const options = { module, moduleResolution, target: ts.ScriptTarget.ES2022, lib, types: [] };
   const program = ts.createProgram([file], { ...options, strict: true, skipDefaultLibCheck: true });
   expect(ts.getPreEmitDiagnostics(program).map(({ messageText }) => messageText)).toEqual([
     "Type 'string' is not assignable to type 'number'.",
+    "Type 'bigint' is not assignable to type 'string'.",
   ]);
 });
 
