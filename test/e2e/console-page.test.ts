@@ -137,6 +137,27 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     });
   });
 
+  it("the tour refuses a paused lock holder's write, and leaves nothing behind even if it is stopped", async () => {
+    const leftovers = async (): Promise<unknown> => {
+      const count = await tab.ask(
+        "SELECT (SELECT count(*) FROM pg_tables WHERE tablename LIKE '%fenced') + count(*) FROM pg_extension WHERE extname = 'coord'",
+      );
+      return count.getByRole('cell').innerText();
+    };
+    await tab.press('Fencing', tab.panel('Tour'));
+    await tab.page.locator('.tour.resting').waitFor();
+    await tab.press('Continue', tab.panel('Tour'));
+    await tab.panel('Tour').getByText("'worker B'").waitFor();
+    await tab.press('Stop', tab.panel('Tour'));
+    await tab.page.locator('.tour.broken').waitFor();
+    expect(await leftovers()).toBe('0');
+
+    const story = await tab.tour('Fencing');
+    expect(story).toMatch(/money = 999.* error 55Q01[^]*the balance is still 120\.\s*$/);
+    expect(await leftovers()).toBe('0');
+    await tab.press('Close');
+  });
+
   it('fits a phone screen, and sends no requests while the page is hidden', async () => {
     const phone = await demo.open({ viewport: { width: 360, height: 700 } });
     const { page } = phone;

@@ -23,6 +23,7 @@ async function playTour(demo: DemoConsole): Promise<void> {
   await tab.tour('Replication');
   await tab.tour('Leader election');
   await tab.tour('Two-phase commit');
+  await tab.tour('Fencing');
   await tab.tour('Log conflict', async (rests) => {
     if (rests === 1) await shoot(tab, 'live');
   });

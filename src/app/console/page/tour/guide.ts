@@ -36,6 +36,7 @@ export class Guide {
   readonly #ports: GuidePorts;
   readonly #sessions = new Map<number, SqlSession>();
   readonly #stopped: Promise<never>;
+  readonly #cleanUps: string[] = [];
   #lines: readonly Line[] = [];
   #shown: readonly number[] = [];
 
@@ -112,6 +113,22 @@ export class Guide {
   /** Runs SQL without showing it to the user. A SQL error fails the step. */
   async prepare(node: number, sql: string): Promise<Rows> {
     return rowsOf(await this.#query(node, sql));
+  }
+
+  /** Registers a statement that runs however the step ends. The statements run in reverse order. */
+  cleanUpWith(sql: string): void {
+    this.#cleanUps.unshift(sql);
+  }
+
+  /** Runs the registered statements in a new session, because those of a stopped step may still be busy. */
+  async cleanUp(): Promise<void> {
+    if (this.#cleanUps.length === 0) return;
+    const session = await SqlSession.open(this.#ports.login);
+    try {
+      for (const sql of this.#cleanUps) rowsOf(await session.query(sql));
+    } finally {
+      session.close();
+    }
   }
 
   /** Closes all sessions, which cancels their statements and rolls back their transactions. */

@@ -36,6 +36,9 @@ export async function playStep(step: Step, table: string, ports: GuidePorts): Pr
     return false;
   } finally {
     guide.closeSessions();
+    await guide.cleanUp().catch((error: unknown) => {
+      guide.narrate(`Could not clean up after the step. ${messageOf(error)}`, 'failed');
+    });
     removeEventListener('pagehide', onLeave);
   }
 }

@@ -1,4 +1,4 @@
-/** The last step of the tour: a leader is killed in the middle of a money transfer's two-phase commit. */
+/** The fifth step of the tour: a leader is killed in the middle of a money transfer's two-phase commit. */
 import type { Bank } from '../bank.ts';
 import { expectMoney, setMoney, whenSettled } from '../bank.ts';
 import type { Guide } from '../guide.ts';
