@@ -45,6 +45,7 @@ export class ClosedTimestamps {
   readonly #registry: ClosedTimestampRegistry;
   #published: Published | undefined;
   #isPublishing = false;
+  #lastTs = TS_ZERO;
   #number = 0;
   #isWholeWanted = true;
   /** The ranges and log positions that this node has announced as closed. */
@@ -106,7 +107,9 @@ export class ClosedTimestamps {
     const { clock, env, hlc, onPublished } = this.#ports;
     if (this.#isPublishing || !this.#isLeading()) return;
     this.#isPublishing = true;
-    const ts = hlc.read();
+    // The clock stands still while it is ahead of the wall clock, as after a restart. Idle feeds must still advance,
+    // because leases expire only while they do.
+    const ts = (this.#lastTs = hlc.read() > this.#lastTs ? hlc.read() : hlc.next());
     clock.tryPublish(ts).then(
       () => {
         this.#isPublishing = false;

@@ -85,7 +85,7 @@ describe('the expiry of leases', () => {
     cluster.crash(3);
     await world.settle(cluster.boot(3));
     coord.startService(3);
-    for (const to of [2, 1, 2, 1, 2, 1, 3]) await moveLeader(to).then(() => world.run(1000));
+    for (const to of [3, 1, 2, 1, 2, 1, 3]) await moveLeader(to).then(() => world.run(1000));
     expect(coord.total('leasesNow')).toBe(3);
     await world.run(startMs + 10_500 - world.nowMs);
     expect(coord.total('leasesNow')).toBe(0);
