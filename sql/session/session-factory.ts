@@ -22,7 +22,7 @@ import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { NodeMemory } from '../exec/node-memory.ts';
 import { RunQueue } from '../exec/run-queue.ts';
-import { WatchFeeds } from '../coord/watch/watch-feeds.ts';
+import { WatchFeeds } from '../coord/watch/feed-registry.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -2,8 +2,8 @@
 import type { TableDescriptor } from '../descriptors.ts';
 
 export const FENCED_BY = 'fenced_by';
-/** `coord.lock` grants no lock with a longer name. */
-export const FENCED_BY_BYTES_MAX = 1024;
+/** The longest name of a lock, in `coord.lock` and in the parameter. */
+export const LOCK_NAME_BYTES_MAX = 1024;
 
 /** Returns the name of the lock. Partitions and inheritance children have their own copy of the parameter. */
 export function fencedBy(

@@ -4,7 +4,7 @@
  * other nodes step in a little later. A node that acts wrongly is harmless, because the transaction checks COORD-1.
  */
 import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
-import type { KvTxn, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { LongWork } from '../../../src/base/long-work.ts';
@@ -18,8 +18,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { COORD } from '../coord-schema.ts';
 import { newestCoordTable } from '../coord-tables.ts';
-import { KeyTables, NO_BYTES } from '../keys/key-tables.ts';
-import { eachBatch, firstIn } from '../native-rows.ts';
+import { NO_BYTES } from '../keys/key-tables.ts';
+import { eachBatch } from '../native-rows.ts';
 import { LeaseClock } from './lease-clock.ts';
 import { LeaseDeadlines, type TrackedLease } from './lease-deadlines.ts';
 import type { LeaseEnder, LeaseTarget } from './lease-ender.ts';
@@ -33,8 +33,11 @@ const STEP_IN_MS = 300;
 const STEP_IN_MAX_MS = 2000;
 const EXPIRY_BATCH_MAX = 250;
 const BATCHES_AT_ONCE = 16;
-/** Leases with etcd keys end one by one, so that each gets its own revision. After this time the rest share one. */
-const OWN_REVISION_MS = 150;
+/**
+ * How long due leases wait for the commits of earlier ones. Concurrent commits queue for etcd's revision row, so a busy
+ * node does better with fewer and larger ones.
+ */
+const GROUP_WAIT_MS = 200;
 const CLEANUPS_AT_ONCE = 4;
 /** The pause after a failed attempt, which is also the time limit of a cleanup. It doubles up to the maximum. */
 const RETRY_MS = 500;
@@ -53,6 +56,8 @@ export class LeaseExpiry {
   readonly #renewed = new Set<bigint>();
   #timer: Timer | undefined;
   #lastEndingMs = 0;
+  /** The leases that were last found due, while their commits are running. */
+  #group: { readonly startMs: number } | undefined;
   #isLookingUp = false;
 
   /** `ports.signal` stops the work. */
@@ -178,6 +183,7 @@ export class LeaseExpiry {
   #tick({ leases }: LeaseTables): void {
     const { kv } = this.#ports.database;
     const nowMs = this.#clock.nowMs();
+    if (this.#group !== undefined && nowMs < this.#group.startMs + GROUP_WAIT_MS) return;
     const due: TrackedLease[] = [];
     for (const lease of this.#deadlines.takeDue(nowMs)) {
       const isLeader = kv.leaderOf(leases.primaryKey([lease.id])) === kv.nodeId;
@@ -187,10 +193,18 @@ export class LeaseExpiry {
         void this.#attempt([lease], this.#cleanups, () => this.#cleanUp(lease));
       else due.push(lease);
     }
+    if (due.length > 0) void this.#expireGroup(due, nowMs);
+  }
+
+  async #expireGroup(due: readonly TrackedLease[], startMs: number): Promise<void> {
+    const group = (this.#group = { startMs });
+    const attempts: Promise<void>[] = [];
     for (let at = 0; at < due.length; at += EXPIRY_BATCH_MAX) {
       const batch = due.slice(at, at + EXPIRY_BATCH_MAX);
-      void this.#attempt(batch, this.#batches, () => this.#expire(batch));
+      attempts.push(this.#attempt(batch, this.#batches, () => this.#expire(batch)));
     }
+    await Promise.all(attempts);
+    if (this.#group === group) this.#group = undefined;
   }
 
   #stepInMs({ deadlineMs, isEnded }: TrackedLease): number {
@@ -219,34 +233,13 @@ export class LeaseExpiry {
   }
 
   async #expire(batch: readonly TrackedLease[]): Promise<void> {
-    const { database, signal, env } = this.#ports;
+    const { signal, env } = this.#ports;
     const isLoading = batch.some(({ isLoaded }) => isLoaded) && (await this.#ports.isLoadRunning());
     const due = batch.filter((lease) => this.#isDue(lease) && !(isLoading && lease.isLoaded));
-    if (due.length <= 1) return this.#end(due);
-    const keyed = await inOwnTransaction(database, signal, (txn, tables) =>
-      withKeys(txn, tables, due),
-    );
-    const commits = [this.#end(due.filter((lease) => !keyed.has(lease)))];
-    const waiting = [...keyed];
-    const timer = env.scheduler.after(OWN_REVISION_MS, () => {
-      commits.push(this.#end(waiting.splice(0)));
-    });
-    while (waiting.length > 0) await this.#end(waiting.splice(0, 1));
-    timer.cancel();
-    await Promise.all(commits);
-  }
-
-  /** Never rejects. */
-  async #end(leases: readonly TrackedLease[]): Promise<void> {
-    if (leases.length === 0) return;
-    const { env, signal } = this.#ports;
-    try {
-      const targets = leases.map((lease) => this.#targetOf(lease));
-      const count = await this.#ender.end(targets, signal);
-      env.counters.leasesExpired += count;
-    } catch (error) {
-      this.#onError(error);
-    }
+    if (due.length === 0) return;
+    const targets = due.map((lease) => this.#targetOf(lease));
+    const count = await this.#ender.end(targets, signal);
+    env.counters.leasesExpired += count;
   }
 
   #targetOf(lease: TrackedLease): LeaseTarget {
@@ -280,18 +273,4 @@ export function isTransient(error: unknown): boolean {
 
 function retryMs({ attempts }: TrackedLease): number {
   return Math.min(RETRY_MS * 2 ** attempts, RETRY_MAX_MS);
-}
-
-function* withKeys(
-  txn: KvTxn,
-  tables: LeaseTables,
-  leases: readonly TrackedLease[],
-): Steps<Set<TrackedLease>> {
-  const keyTables = new KeyTables(tables);
-  const found = new Set<TrackedLease>();
-  for (const lease of leases) {
-    if ((yield* firstIn(txn, tables.keys, keyTables.leaseSpan(lease.id))) !== undefined)
-      found.add(lease);
-  }
-  return found;
 }

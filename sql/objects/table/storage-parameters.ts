@@ -7,7 +7,7 @@ import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { FENCED_BY, FENCED_BY_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
+import { FENCED_BY, LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import type { IndexMethod } from '../../catalog/tables/operator-classes.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
 
@@ -193,8 +193,8 @@ function check(
 
 function checkLockParameter(name: string, value = ''): void {
   if (value === '') throw invalid(`option "${name}" requires the name of a lock`);
-  if (Buffer.byteLength(value) > FENCED_BY_BYTES_MAX)
-    throw invalid(`the lock name in option "${name}" is longer than ${FENCED_BY_BYTES_MAX} bytes`);
+  if (Buffer.byteLength(value) > LOCK_NAME_BYTES_MAX)
+    throw invalid(`the lock name in option "${name}" is longer than ${LOCK_NAME_BYTES_MAX} bytes`);
 }
 
 function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: string): void {

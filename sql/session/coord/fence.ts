@@ -7,7 +7,7 @@ import { pointSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
-import { FENCED_BY_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
+import { LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
 import { isLive, readLease } from '../../coord/leases/lease-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -26,7 +26,7 @@ export const FENCE_FUNCTION: CoordFunction = {
   // It is not STRICT, because a NULL token would then skip the check.
   declaration: 'fence(name text, token bigint) RETURNS boolean',
   *run(ctx, args) {
-    const lock = nameArgument(args[0], 'lock name', FENCED_BY_BYTES_MAX);
+    const lock = nameArgument(args[0], 'lock name', LOCK_NAME_BYTES_MAX);
     const token = required(args[1], 'fencing token') as bigint;
     const block = ctx.ensureBlock();
     if (block.asOf !== undefined) {

@@ -3,6 +3,7 @@ import { cancellationOf } from '../../../src/base/cancellation.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
 import { msOf } from '../../coord/leases/lease-rows.ts';
 import { leaseTablesIn } from '../../coord/leases/lease-tables.ts';
@@ -18,7 +19,6 @@ import { currentRole, required } from './lease-functions.ts';
 import { nameArgument } from '../../coord/name-argument.ts';
 import { requireRowAllowed, writableBlock } from './row-access.ts';
 
-const LOCK_NAME_BYTES_MAX = 1024;
 const LOCK_VALUE_BYTES_MAX = 1 << 20;
 const TIMEOUT_MAX_MS = 3_600_000;
 const PARAMETERS = 'name text, lease bigint, value text DEFAULT NULL';

@@ -4,7 +4,7 @@ import type { Backups } from '../../../src/base/kv/backups.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { CoordServices } from '../../coord/coord-services.ts';
-import type { WatchFeeds } from '../../coord/watch/watch-feeds.ts';
+import type { WatchFeeds } from '../../coord/watch/feed-registry.ts';
 import type { ObjectIds } from '../../ddl/object-ids.ts';
 import type { LeaderRunBackoff } from '../run/row-program.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
