@@ -4,8 +4,9 @@
  * ranges are closed at the previously published time, each as of a log entry.
  *
  * Most ranges are idle most of the time, so announcements are incremental. A range whose log entry is unchanged is left
- * out, and its closed timestamp advances with the node's (`closed-timestamp-registry.ts`). Quiescent ranges are not even examined
- * while their coalesced heartbeats are answered (LEASE-6). A node that misses an announcement requests a full one.
+ * out, and its closed timestamp advances with the node's (`closed-timestamp-registry.ts`). Quiescent ranges are not
+ * even examined while their coalesced heartbeats are answered (LEASE-6). A node that misses an announcement requests a
+ * full one.
  */
 import type { NodeId, RangeId } from '../../src/base/ids.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';

@@ -9,7 +9,7 @@ import { pause, retry, untilAborted, withJitter, type RetryOptions } from './wai
 /** A node without a majority reports that after several seconds. A connection that stays silent for longer is dead. */
 const REPLY_TIMEOUT_MS = 10_000;
 const RECONNECT_MS = 1000;
-/** A watch with a timeout under five seconds contacts a majority, so it fails on a partitioned node. */
+/** A watch that times out contacts a majority, so a short wait notices a partitioned node soon. */
 const SERVER_WAIT_MAX_SECONDS = 4;
 const POLL_MS = 100;
 

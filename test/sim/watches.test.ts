@@ -64,6 +64,15 @@ it('a watch gets whole transactions promptly, at any node and after a leader has
   expect(await at.world.settle(delivered)).toBe('1=5 11=5');
 });
 
+it('a watch on a partitioned node fails instead of returning empty', async () => {
+  const { at, admin, connect, value } = await start(6);
+  const next = follower(await value(admin, 'SELECT coord.revision()'));
+  const client = await connect(at.others[0]);
+  expect(await at.world.settle(next(client, '6 s'))).toBe('');
+  at.cluster.net.isolate(at.cluster.at(at.others[0]).id);
+  expect(await at.world.settle(next(client, '6 s'))).toMatch(/^58000/);
+});
+
 it('a waiting watch holds nothing, and ends when it has to', async () => {
   const { at, admin, connect, run, value } = await start(2);
   await run(admin, 'CREATE ROLE ann; GRANT USAGE ON SCHEMA coord TO ann; GRANT SELECT ON t TO ann');

@@ -9,7 +9,7 @@ import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import type { Interval, Row } from '../../types/datum.ts';
 
 const TTL_MIN_MS = 2000;
-/** The same as etcd's maximum. */
+/** etcd accepts no longer TTL either. */
 const TTL_MAX_MS = 9_000_000_000_000;
 const MS_PER_DAY = 86_400_000;
 

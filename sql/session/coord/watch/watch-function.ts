@@ -19,7 +19,7 @@ import type { Argument, NamedTable } from './watch-arguments.ts';
 import { invalid, prefixOfArgument, tablesOfArgument, timeoutMsOf } from './watch-arguments.ts';
 import { RESULT_COLUMNS, resolvedRow, rowOfEvent, type TableOutput } from './watch-rows.ts';
 
-/** The longest time for which a call with a shorter timeout waits for the commits that preceded it. */
+/** The longest time for which a call waits, after its timeout, for the commits that preceded it. */
 const CATCH_UP_MS = 5000;
 /** A revision from another node can be slightly ahead of the clock. One that is further ahead is a mistake. */
 const AHEAD_MAX_MS = 60_000;
@@ -95,8 +95,9 @@ function* poll(ctx: SessionContext, cursor: WatchCursor, timeoutMs: number): Ste
     const dueTs = ctx.lastCommitTs ?? TS_ZERO;
     yield* wait(cursor.wait({ dueTs, needsEvents: true, timeoutMs, signals }));
     ctx.signal.throwIfAborted();
-    if (cursor.hasRevision || timeoutMs >= CATCH_UP_MS || ctx.closing.aborted) return;
+    if (cursor.hasRevision || ctx.closing.aborted) return;
   }
+  // This needs a majority, so a client of a partitioned node gets an error instead of empty results forever.
   const dueTs = yield* currentRevision(ctx);
   yield* wait(cursor.wait({ dueTs, needsEvents: false, timeoutMs: CATCH_UP_MS, signals }));
   ctx.signal.throwIfAborted();
