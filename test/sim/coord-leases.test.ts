@@ -47,6 +47,17 @@ describe('the expiry of leases', () => {
     expect([counts, coord.warnings]).toEqual([[300, 30, 0], []]);
   });
 
+  it('is on time after all wall clocks have been set back', async () => {
+    const coord = await CoordSetting.start();
+    const { world, cluster } = coord.setting;
+    const client = await coord.connect(1);
+    for (const { clock } of cluster.machines) clock.skewMs -= 3_600_000;
+    await world.run(2000);
+    await client.ask(`SELECT coord.grant_lease('2 s')`);
+    await world.run(BOUND_MS);
+    expect(await client.ask(LEASES)).toBe('0');
+  });
+
   it.each(['paused leader', 'lost quorum'])('spares a live lease after a %s', async (fault) => {
     const coord = await CoordSetting.start();
     const { world, cluster, leader, others } = coord.setting;

@@ -3,6 +3,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
 import type { ChangeSource, KeyedChange } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
+import { nextSteadily } from '../../../src/base/kv/steady-feed.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { KeyEvent } from './key-requests.ts';
@@ -69,10 +70,13 @@ export function keyFeedOf({ kv, scheduler }: StorePorts, tables: KeyTables): Sha
   const open = (after: Timestamp, signal: AbortSignal, span?: Span): ChangeSource<KeyChange> => {
     const spans = [span ?? tables.keys.span];
     const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, signal });
+    let position = after;
     return {
       close: () => feed.close(),
       async next() {
-        const { changes, resolved } = await feed.next();
+        // A progress request waits until the feed has reached the revision of the store.
+        const { changes, resolved } = await nextSteadily({ kv, scheduler }, feed, position);
+        position = resolved;
         // A key that one transaction both creates and deletes has neither value.
         const real = changes.filter(({ value, old }) => (value ?? old) !== undefined);
         return { changes: real.map((change) => new KeyChange(tables, change)), resolved };

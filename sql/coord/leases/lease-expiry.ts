@@ -7,6 +7,7 @@ import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
 import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
+import { nextSteadily } from '../../../src/base/kv/steady-feed.ts';
 import { LongWork } from '../../../src/base/long-work.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import { Slots } from '../../../src/base/slots.ts';
@@ -115,10 +116,15 @@ export class LeaseExpiry {
     const spans = [tables.leases.span, tables.renewals.span];
     spans.sort((a, b) => (a.start < b.start ? -1 : 1));
     const feed = database.kv.feed({ spans, after, isPrompt: true, signal });
+    const ports = { kv: database.kv, scheduler: this.#ports.env.scheduler };
     try {
-      while (!this.#areReplaced(tables)) {
+      for (let position = after; !this.#areReplaced(tables);) {
         this.#armTimer(tables);
-        await run(this.#apply(tables, (await feed.next()).changes));
+        // No lease expires while the feed stands still.
+        const next = this.#deadlines.size > 0 ? nextSteadily(ports, feed, position) : feed.next();
+        const { changes, resolved } = await next;
+        position = resolved;
+        await run(this.#apply(tables, changes));
       }
     } finally {
       feed.close();
