@@ -40,7 +40,8 @@ const SLOW = 400;
 const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
 const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
-/** Five nodes, so that a range's replicas can move and can differ from the acceptors. The feeds bring their own writer. */
+const COORD = { workloads: ['coord'], faults: [], thinkMs: 300, minutes: 0.1 };
+/** Five nodes, so that a range's replicas can move and differ from the acceptors. The feeds bring their own writer. */
 const MOVING = { workloads: [], nodes: 5, reshapes: ['move'] } as const;
 const ATTACKS: readonly Attack[] = [
   {
@@ -55,7 +56,11 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 40 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   { rule: 'CLOCK-5', workloads: ['many-readers'], faults: ['suspend and isolate'], seed: 18 },
+  { rule: 'COORD-1', ...COORD, faults: ['isolation', 'slow links'], seed: 5 },
+  { rule: 'COORD-2', ...COORD, seed: 2 },
+  { rule: 'COORD-3', ...COORD, seed: 2 },
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 28 },
+  { rule: 'ETCD-1', workloads: ['etcd'], faults: [], thinkMs: 300, minutes: 0.02, seed: 1 },
   { rule: 'FEED-1', workloads: ['bank'], faults: [], thinkMs: SLOW, seed: 1 },
   { rule: 'FEED-2', workloads: [], faults: ['hidden transfer'], seed: 1 },
   { rule: 'FEED-3', ...MOVING, faults: ['slow outbound links'], seed: 6 },

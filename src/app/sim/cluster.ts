@@ -106,6 +106,8 @@ export class EmbeddedCluster {
   onStatement: StatementWatcher | undefined;
   /** Called with each node that starts, before it applies any log entry. */
   onStart: ((node: QuorateNode) => void) | undefined;
+  /** Called with each machine whose node has started. */
+  readonly onStarted = new Set<(machine: Machine) => void>();
   readonly #options: ClusterOptions;
   #joins = 0;
 
@@ -292,6 +294,7 @@ export class EmbeddedCluster {
     await this.world.settle(node.start());
     machine.process = process;
     machine.node = node;
+    for (const listener of this.onStarted) listener(machine);
     return true;
   }
 

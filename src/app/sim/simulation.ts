@@ -127,6 +127,8 @@ const OPTIONAL_WORKLOADS = new Map([
   ['deferred-updates', 0.1],
   ['predicates', 0.3],
   ['table-changes', 0.2],
+  ['coord', 0],
+  ['etcd', 0],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;
@@ -173,6 +175,7 @@ class Simulation {
   readonly #feeds: FeedChecker | undefined;
   readonly #backups: BackupChecker | undefined;
   readonly #history: Recorder;
+  readonly #commits = new CommitLog();
   readonly #settings: Partial<NodeSettings>;
   /**
    * Additional SQLSTATEs that clients must tolerate: `72000` (snapshot too old) if the run overrides version retention.
@@ -187,6 +190,7 @@ class Simulation {
   readonly #watcher: RunWatcher | undefined;
   #failure: unknown;
   #failedAtMs: number | undefined;
+  #hasHealed = false;
   #isOver = false;
   #steps = 0;
 
@@ -241,8 +245,9 @@ class Simulation {
     const watcher = options.watcher?.(this.#cluster);
     this.#watcher = watcher;
     this.#history.onTransaction = watcher?.onTransaction.bind(watcher);
-    const log = new CommitLog();
-    if (feeds || backups) this.#cluster.onStart = (node) => log.watch(node);
+    const log = this.#commits;
+    if (feeds || backups || workloads.some(({ usesCommits }) => usesCommits))
+      this.#cluster.onStart = (node) => log.watch(node);
     const fail = (error: unknown): void => this.#fail(error);
     this.#feeds = feeds && new FeedChecker(this.#cluster, log, fail);
     this.#backups = backups && new BackupChecker(this.#cluster, log, fail);
@@ -338,6 +343,7 @@ class Simulation {
     }
     this.#backups?.heal();
     await this.#injector.heal();
+    this.#hasHealed = true;
     await this.#pass(CALM_MS);
     this.#isOver = true;
     this.#feeds?.calm();
@@ -462,6 +468,9 @@ class Simulation {
     return {
       random: this.#world.random,
       history: this.#history,
+      cluster: this.#cluster,
+      commits: this.#commits,
+      hasHealed: () => this.#hasHealed,
       pause: (ms) => this.#pause(ms),
       fail: (message) => {
         throw new Violation(message);

@@ -6,12 +6,19 @@
 import type { Random } from '../../base/env/env.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { SimClient } from './client.ts';
+import type { EmbeddedCluster } from './cluster.ts';
+import type { CommitLog } from './feeds/commit-log.ts';
 import type { Recorder } from './recorder.ts';
 
 export interface WorkloadContext {
   readonly random: Random;
   /** The history shared by all workloads. It is checked for strict serializability at the end of the run. */
   readonly history: Recorder;
+  readonly cluster: EmbeddedCluster;
+  /** Every write that a replica has applied. It may be empty unless the workload sets `usesCommits`. */
+  readonly commits: CommitLog;
+  /** Whether the faults have ended. Clients continue for ten more seconds. */
+  readonly hasHealed: () => boolean;
   /** Waits for `ms` milliseconds of virtual time. */
   readonly pause: (ms: number) => Promise<void>;
   /** Fails the run with an invariant violation. */
@@ -24,6 +31,8 @@ export interface Workload {
   readonly clients: number;
   /** Whether the run shrinks size thresholds so that a few dozen rows take the bulk code paths (see small-bulk.ts). */
   readonly isBulk?: boolean;
+  /** Whether the run must record its commits in `WorkloadContext.commits`. */
+  readonly usesCommits?: boolean;
   /** Runs once, before any fault is injected. */
   setUp(client: SimClient, context: WorkloadContext): Promise<void>;
   /** Performs one unit of client work. Throwing an error that a client need not expect fails the run. */

@@ -10,7 +10,8 @@ export const SEED_RUN_FLAGS = {
   minutes: { value: 'm', description: 'Virtual time per seed.', shownDefault: '0.5' },
   workload: {
     value: 'name,...',
-    description: 'Built-in workloads such as `bank`, or `.js` files that export a workload.',
+    description:
+      'Built-in workloads such as `bank` or `etcd`, or `.js` files that export a workload.',
     shownDefault: FROM_SEED,
   },
   faults: {

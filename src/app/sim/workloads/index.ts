@@ -2,6 +2,8 @@
 import type { Workload } from '../workload.ts';
 import { bank } from './bank.ts';
 import { batches } from './batches.ts';
+import { coord } from './coordination/coord.ts';
+import { etcd } from './coordination/etcd.ts';
 import { foreignKeys } from './foreign-keys.ts';
 import { manyReaders, staleReads } from './stale-reads.ts';
 import { advisoryLocks } from './advisory-locks.ts';
@@ -42,4 +44,6 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   'deferred-updates': deferredUpdates,
   predicates,
   'table-changes': () => tableChanges,
+  coord,
+  etcd,
 };
