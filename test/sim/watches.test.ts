@@ -67,9 +67,10 @@ it('a watch gets whole transactions promptly, at any node and after a leader has
 it('a watch on a partitioned node fails instead of returning empty', async () => {
   const { at, admin, connect, value } = await start(6);
   const next = follower(await value(admin, 'SELECT coord.revision()'));
-  const client = await connect(at.others[0]);
+  const [node] = at.others;
+  const client = await connect(node);
   expect(await at.world.settle(next(client, '6 s'))).toBe('');
-  at.cluster.net.isolate(at.cluster.at(at.others[0]).id);
+  at.cluster.net.isolate(at.cluster.at(node).id);
   expect(await at.world.settle(next(client, '6 s'))).toMatch(/^58000/);
 });
 
