@@ -25,6 +25,8 @@ export class ObjectIds {
 
   /** Returns a separate allocator, whose first `count` ids are consecutive. */
   consecutive(count: number): ObjectIds {
+    // Later objects must get higher ids, because DROP visits dependents in the order of their ids.
+    this.#next = this.#end;
     return new ObjectIds(this.#kv, count);
   }
 
