@@ -63,7 +63,7 @@ export function selectTables(
       );
     }
     listed.set(table.id, newName);
-    stored.set(table.id, { ...table, extensionOid: undefined, initialAcl: undefined });
+    stored.set(table.id, withoutExtension(table));
   }
   // The loop also visits the descendants that it adds.
   for (const table of stored.values()) {
@@ -196,4 +196,10 @@ function unusable(holder: Ownable, needed: Ownable, problem: string, hint: strin
       hint: `${hint}RESTORE DATABASE ... AS restores the whole database under another name, from which you can copy the rows.`,
     },
   );
+}
+
+/** The copy of an extension's table is an ordinary table. The original's triggers would act on the live extension. */
+function withoutExtension(table: TableDescriptor): TableDescriptor {
+  if (table.extensionOid === undefined) return table;
+  return { ...table, extensionOid: undefined, initialAcl: undefined, triggers: undefined };
 }

@@ -79,6 +79,13 @@ describe('a restore', () => {
     expect(await linesOf(session, 'INSERT INTO members DEFAULT VALUES RETURNING n')).toEqual(['3']);
   });
 
+  it("of an extension's table under another name leaves out its triggers", async () => {
+    const session = await restoringHarness({ source: await newSource() }).open();
+    await linesOf(session, "RESTORE TABLE coord.kv AS public.old FROM 'file:b'");
+    await linesOf(session, "INSERT INTO old (key, value) VALUES ('a', '')");
+    expect(await linesOf(session, 'TRUNCATE old; TABLE coord.kv_state')).toEqual([]);
+  });
+
   it('by SQL keeps the leases until its session ends, but never as live ones', async () => {
     const target = started(makeHarness());
     const [loader, session] = [await target.open(), await target.open()];
