@@ -16,8 +16,9 @@ import type { ScopeColumn } from './scope.ts';
 
 /** Creates the column for a scan of the table, if the table has revisions and the statement text mentions them. */
 export function newRevisionColumn(ctx: BindContext, table: TableDescriptor): RelColumn | undefined {
+  // An identifier with Unicode escapes can spell any name.
   const isWanted =
-    /row_revision/i.test(ctx.text) && !isSystemRelation(table) && !isTemporary(table);
+    /row_revision|u&"/i.test(ctx.text) && !isSystemRelation(table) && !isTemporary(table);
   return isWanted ? ctx.newColumn(ROW_REVISION, INT8) : undefined;
 }
 
