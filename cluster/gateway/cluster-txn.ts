@@ -406,6 +406,12 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
+    if (this.#options.skipsRowLocks === true) {
+      const wanted = [...keys, ...(options.alsoRead ?? [])];
+      return thenMaybe(this.getMany(wanted, table), (values) =>
+        wanted.map((key, i) => ({ key, value: values[i] })),
+      );
+    }
     // Deferred statements run first, so that locks are taken in statement order. Otherwise two transactions that use
     // the same order could deadlock.
     const before = options.isClaim === true ? table : 'any';

@@ -135,9 +135,9 @@ describe('the expiry of leases', () => {
   );
 
   it.each([
-    ['fails', `RAISE 'not now'`],
-    ['is slow', 'PERFORM pg_sleep(100)'],
-  ])('frees locks and keys in time if a trigger %s, and retries', async (_, obstacle) => {
+    ['fails', `RAISE 'not now'`, BOUND_MS],
+    ['is slow', 'PERFORM pg_sleep(100)', BOUND_MS + 11_000],
+  ])('frees locks and keys if a trigger %s, and retries', async (_, obstacle, boundMs) => {
     const coord = await CoordSetting.start(`${MEMBERS} CREATE ROLE ann; CREATE TABLE log (who text);
       CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         IF OLD.n = 1 AND NOT EXISTS (SELECT FROM log WHERE who = 'go') THEN ${obstacle}; END IF;
@@ -151,16 +151,16 @@ describe('the expiry of leases', () => {
     const lease = await client.ask('SELECT lease FROM members WHERE n = 1');
     await client.ask(`SELECT coord.lock('x', ${lease})`);
     await client.ask(`INSERT INTO coord.kv (key, value, lease) VALUES ('k', '', ${lease})`);
-    await world.run(startMs + BOUND_MS - world.nowMs);
+    await world.run(startMs + boundMs - world.nowMs);
     const left = `SELECT n, ended FROM members JOIN coord.leases ON id = lease`;
     expect(await client.ask(left)).toBe('1 t');
     expect(await client.ask('SELECT 1 FROM coord.locks UNION SELECT 2 FROM coord.kv')).toBe('');
     expect(await client.ask(`SELECT coord.renew_lease(${lease})`)).toBe('55Q02');
     for (let i = 0; i < 3; i++)
       expect(await client.ask(`INSERT INTO members VALUES (9, ${lease})`)).toBe('23503');
-    expect(coord.warnings[0]).toContain(`could not delete the ephemeral rows of lease ${lease}`);
+    expect(coord.warnings.join()).toContain('could not delete the ephemeral rows of lease');
     await client.ask(`INSERT INTO log VALUES ('go')`);
-    await world.run(5000);
+    await world.run(12_000);
     expect(await client.ask(LEASES)).toBe('0');
     expect(await client.ask('SELECT who FROM log ORDER BY 1')).toBe('ann ann ann ann go');
   });
@@ -187,14 +187,22 @@ describe('the expiry of leases', () => {
     }
     expect(await client.ask(renewal)).toBe('t t');
     await world.run(BOUND_MS);
-    expect(
-      await client.ask(
-        'SELECT id, ended FROM coord.leases UNION ALL SELECT lease, false FROM coord.locks',
-      ),
-    ).toBe(`${two} t`);
-    await paused.ask('ROLLBACK');
-    await world.run(5000);
-    expect(await client.ask(`${LEASES} UNION ALL SELECT count(*) FROM members`)).toBe('0 0');
+    const left = 'SELECT id FROM coord.leases UNION SELECT lease FROM members';
+    expect(await client.ask(`${left} UNION SELECT lease FROM coord.locks`)).toBe('');
+    expect([await paused.ask('COMMIT'), coord.warnings]).toEqual(['40001', []]);
+  });
+
+  it('deletes ephemeral rows in the same commit if that takes seconds', async () => {
+    const coord = await CoordSetting.start(`${MEMBERS}
+      CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(3); RETURN NULL; END $$;
+      CREATE TRIGGER t AFTER DELETE ON members FOR EACH ROW EXECUTE FUNCTION f()`);
+    const client = await coord.connect(1);
+    await client.ask(join(1));
+    const state = 'SELECT ended FROM coord.leases UNION ALL SELECT true FROM members';
+    await coord.setting.world.run(BOUND_MS + 2000);
+    expect(await client.ask(state)).toBe('f t');
+    await coord.setting.world.run(1000);
+    expect([await client.ask(state), coord.warnings]).toEqual(['', []]);
   });
 
   it('ends copied leases at once, follows a new installation, and lets ranges sleep', async () => {

@@ -1,13 +1,14 @@
 /**
  * Ends leases outside any client's transaction, for expiry and for etcd's revocation.
  *
- * One commit normally deletes a lease with its locks, keys and ephemeral rows. The ephemeral rows go by the cascades of
- * their foreign keys, which users' triggers and row locks can fail or delay. The lease is then marked as ended, and
- * loses only its locks and keys. No user's code or row lock can stop that. `cleanUp` deletes the rest later.
+ * One commit deletes a lease with its locks, keys and ephemeral rows. The ephemeral rows go by the cascades of their
+ * foreign keys, which a user's trigger or constraint can fail. The lease is then marked as ended, and loses only its
+ * locks and keys. `cleanUp` deletes the rest later.
  */
 import { must } from '../../../src/base/assert.ts';
 import { cancellationOf, untilAborted } from '../../../src/base/cancellation.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
@@ -20,11 +21,9 @@ import { leaseRow, readLease, type Lease } from './lease-rows.ts';
 import type { LeasePorts, LeaseTables } from './lease-tables.ts';
 import { commitOnce, inOwnTransaction, isRetryable, retrying } from './lease-tables.ts';
 
-/** The time in which the cascades must succeed, and the least time that one attempt gets. */
-const CASCADE_MS = 250;
-const ATTEMPT_MIN_MS = 100;
-/** A short wait for row locks leaves time to find the blocked lease in a batch. */
-const BATCH_LOCK_WAIT_MS = 25;
+/** The time limit of one attempt at the cascades. There are two, with and without row locks. */
+const ATTEMPT_MS = 5000;
+const LOCK_WAIT_MS = 100;
 const WARNING_INTERVAL_MS = 1000;
 
 export interface LeaseTarget {
@@ -36,6 +35,7 @@ export interface LeaseTarget {
 export interface CascadeOptions {
   readonly signal: AbortSignal;
   readonly lockTimeoutMs: number;
+  readonly skipsRowLocks: boolean;
 }
 
 /** Runs one transaction that calls `prepare`, and then deletes the leases that it returns with all their cascades. */
@@ -45,12 +45,18 @@ export type Cascade = (
 ) => Promise<void>;
 
 interface Limits {
-  readonly untilMs: number;
+  readonly attemptMs: number;
   readonly signal: AbortSignal;
 }
 
 class CascadeFailure extends Error {
   override readonly name = 'CascadeFailure';
+  readonly isTimeout: boolean;
+
+  constructor(cause: unknown, isTimeout: boolean) {
+    super('a cascade failed', { cause });
+    this.isTimeout = isTimeout;
+  }
 }
 
 export class LeaseEnder {
@@ -64,80 +70,79 @@ export class LeaseEnder {
   }
 
   /** Ends the leases in one commit, unless a cascade fails. Returns the number of live leases that it ended. */
-  end(targets: readonly LeaseTarget[], signal: AbortSignal): Promise<number> {
-    const untilMs = this.#ports.env.clock.monotonicMs() + CASCADE_MS;
-    return this.#end(targets, { untilMs, signal });
+  async end(targets: readonly LeaseTarget[], signal: AbortSignal): Promise<number> {
+    try {
+      return await this.#delete(targets, { attemptMs: ATTEMPT_MS, signal });
+    } catch (error) {
+      if (!(error instanceof CascadeFailure)) throw error;
+      // Searching the batch for a slow lease would delay all of them several times as long.
+      if (targets.length > 1 && !error.isTimeout) {
+        const middle = targets.length >> 1;
+        const halves = [targets.slice(0, middle), targets.slice(middle)];
+        const [first = 0, second = 0] = await Promise.all(halves.map((h) => this.end(h, signal)));
+        return first + second;
+      }
+      this.#report(targets, error);
+      return inOwnTransaction(this.#ports.database, signal, (txn, tables) =>
+        endNatively(txn, tables, targets, 'mark'),
+      );
+    }
   }
 
   /** Tries to delete a lease that is marked as ended. */
   async cleanUp(target: LeaseTarget, limitMs: number, signal: AbortSignal): Promise<void> {
-    const untilMs = this.#ports.env.clock.monotonicMs() + limitMs;
     try {
-      await this.#delete([target], { untilMs, signal });
+      await this.#delete([target], { attemptMs: Math.max(ATTEMPT_MS, limitMs), signal });
     } catch (error) {
       if (!(error instanceof CascadeFailure)) throw error;
       this.#report([target], error);
     }
   }
 
-  async #end(targets: readonly LeaseTarget[], limits: Limits): Promise<number> {
-    const { database, env } = this.#ports;
-    try {
-      return await this.#delete(targets, limits);
-    } catch (error) {
-      if (!(error instanceof CascadeFailure)) throw error;
-      if (targets.length > 1 && env.clock.monotonicMs() < limits.untilMs) {
-        const middle = targets.length >> 1;
-        const halves = [targets.slice(0, middle), targets.slice(middle)];
-        const [first = 0, second = 0] = await Promise.all(halves.map((h) => this.#end(h, limits)));
-        return first + second;
-      }
-      this.#report(targets, error);
-      return inOwnTransaction(database, limits.signal, (txn, tables) =>
-        endNatively(txn, tables, targets, 'mark'),
-      );
-    }
-  }
-
   #delete(targets: readonly LeaseTarget[], limits: Limits): Promise<number> {
     const { database } = this.#ports;
     const { signal } = limits;
-    return retrying(database, signal, (tables) =>
-      hasUserCascades(tables)
-        ? this.#deleteByCascade(tables, targets, limits)
-        : commitOnce(database, signal, (txn) => endNatively(txn, tables, targets, 'delete')),
-    );
+    return retrying(database, signal, async (tables) => {
+      if (!hasUserCascades(tables))
+        return commitOnce(database, signal, (txn) => endNatively(txn, tables, targets, 'delete'));
+      try {
+        return await this.#deleteByCascade(tables, targets, limits, false);
+      } catch (error) {
+        if (!(error instanceof CascadeFailure)) throw error;
+        // A paused client may hold a lock on one of the rows. It then gets a conflict at its commit.
+        return this.#deleteByCascade(tables, targets, limits, true);
+      }
+    });
   }
 
-  /** The time limit applies only after the leases have been read. A slow cluster is no reason to mark a lease. */
+  /** Conflicts and unavailable ranges are no reason to mark a lease, so they are not a `CascadeFailure`. */
   async #deleteByCascade(
     tables: LeaseTables,
     targets: readonly LeaseTarget[],
-    { untilMs, signal }: Limits,
+    { attemptMs, signal }: Limits,
+    skipsRowLocks: boolean,
   ): Promise<number> {
-    const { clock, scheduler } = this.#ports.env;
     const attempt = new AbortController();
     const cancel = (): void => attempt.abort(signal.reason);
     const state: { timer?: Timer; count: number } = { count: 0 };
     const prepare = (txn: KvTxn): Steps<readonly bigint[]> =>
       prepareCascade(txn, tables, targets, (leases) => {
         state.count = countUnmarked(leases);
-        const leftMs = Math.max(ATTEMPT_MIN_MS, untilMs - clock.monotonicMs());
-        state.timer = scheduler.after(leftMs, () => {
-          attempt.abort(queryCanceled('the deletion took too long, or waited for a row lock'));
+        state.timer = this.#ports.env.scheduler.after(attemptMs, () => {
+          attempt.abort(queryCanceled('the deletion took too long'));
         });
       });
     signal.throwIfAborted();
     cancellationOf(signal).onCancel(cancel);
     try {
-      const lockTimeoutMs = targets.length > 1 ? BATCH_LOCK_WAIT_MS : 0;
-      const options = { signal: attempt.signal, lockTimeoutMs };
+      const lockTimeoutMs = skipsRowLocks ? 0 : LOCK_WAIT_MS;
+      const options = { signal: attempt.signal, lockTimeoutMs, skipsRowLocks };
       await untilAborted(this.#cascade(options, prepare), attempt.signal);
       return state.count;
     } catch (error) {
-      if (state.timer === undefined || signal.aborted) throw error;
-      if (isRetryable(error) && clock.monotonicMs() < untilMs) throw error;
-      throw new CascadeFailure('a cascade failed', { cause: error });
+      if (state.timer === undefined || signal.aborted || isRetryable(error)) throw error;
+      if (error instanceof KvError && error.code === 'unavailable') throw error;
+      throw new CascadeFailure(error, attempt.signal.aborted);
     } finally {
       state.timer?.cancel();
       cancellationOf(signal).offCancel(cancel);

@@ -119,7 +119,7 @@ export class CoordService implements CoordServices {
     signal = this.#stopping.signal,
   ): Promise<Row[]> {
     return retrying(this.database(databaseOid), signal, () =>
-      this.#inSession(databaseOid, { signal, lockTimeoutMs: 0 }, (ctx) =>
+      this.#inSession(databaseOid, { signal, lockTimeoutMs: 0, skipsRowLocks: false }, (ctx) =>
         runInternal(ctx, text, parameters),
       ),
     );
@@ -181,7 +181,7 @@ export class CoordService implements CoordServices {
   /** Runs `work` as one transaction of a new session, whose current user has no privileges. */
   async #inSession<T>(
     databaseOid: number,
-    { signal, lockTimeoutMs }: CascadeOptions,
+    { signal, lockTimeoutMs, skipsRowLocks }: CascadeOptions,
     work: (ctx: SessionContext) => Steps<T>,
   ): Promise<T> {
     signal.throwIfAborted();
@@ -190,7 +190,7 @@ export class CoordService implements CoordServices {
     const close = (): void => session.close();
     cancellationOf(signal).onCancel(close);
     try {
-      const { catalog } = ctx.beginBlock(false, { txnMaxBytes: TXN_BYTES });
+      const { catalog } = ctx.beginBlock(false, { txnMaxBytes: TXN_BYTES, skipsRowLocks });
       await run(catalog.roles());
       const settings = [
         ['search_path', 'pg_catalog, pg_temp'],

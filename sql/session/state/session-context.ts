@@ -58,6 +58,7 @@ export interface NewBlock {
   readonly asOf?: Timestamp | undefined;
   /** The transaction block that the new one replaces. No query may have run in it yet. */
   readonly insteadOf?: TransactionBlock;
+  readonly skipsRowLocks?: boolean;
 }
 
 export interface SessionContext {

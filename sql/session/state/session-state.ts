@@ -258,6 +258,7 @@ export class SessionState implements SessionContext {
       isQuery = false,
       asOf,
       insteadOf,
+      skipsRowLocks,
       isReadOnly: isAskedReadOnly,
       txnMaxBytes = this.settings.config.txnMaxBytes,
     }: NewBlock = {},
@@ -267,7 +268,8 @@ export class SessionState implements SessionContext {
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
     const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
     const { group } = this.advisory;
-    const txn = kv.begin({ txnMaxBytes, signal: this.signal, hasLostLately, group, asOf });
+    const { signal } = this;
+    const txn = kv.begin({ txnMaxBytes, signal, hasLostLately, group, asOf, skipsRowLocks });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
     const block = new TransactionBlock(

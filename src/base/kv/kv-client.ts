@@ -216,6 +216,11 @@ export interface BeginOptions {
    * behaves as if it had begun together with that transaction.
    */
   readonly asOf?: Timestamp | undefined;
+  /**
+   * If true, `lock` only reads the rows at the snapshot, and never waits for another transaction's lock. The commit
+   * validates those reads, so whichever of the two commits later gets a conflict.
+   */
+  readonly skipsRowLocks?: boolean | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */

@@ -32,7 +32,6 @@ export const PROBES = [
   'commit: the outcome was not known',
   'commit: regrouped after a split',
   'coord: a commit was refused for its stale token',
-  'coord: a lease ended before its ephemeral rows',
   'coord: a lease expired',
   'coord: a lock was handed to a waiter',
   'coord: an unknown outcome was resolved',

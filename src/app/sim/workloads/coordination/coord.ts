@@ -51,7 +51,7 @@ async function start(run: CoordRun, client: SimClient): Promise<CoordClients> {
   const swapped = run.table<SwappedRow>('swapped');
 
   const leases = new LeaseChecker(run);
-  leases.checkOwned(members, 'lease row');
+  leases.checkOwned(members);
   const holding = { run, leases, locks: new LockChecker(run, leases, fenced), fenced, hasMembers };
   const named = new NamedTransactions(run, tickets);
   const revisions = new RevisionClients(run, swapped);

@@ -30,7 +30,7 @@ export class KeyChecker {
   constructor(run: CoordRun, leases: LeaseChecker) {
     this.#run = run;
     const table = run.table<KeyRow>('coord.kv');
-    leases.checkOwned(table, 'live lease');
+    leases.checkOwned(table);
     run.defer(() => this.model.load(table));
   }
 

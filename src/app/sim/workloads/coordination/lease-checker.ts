@@ -49,19 +49,11 @@ export class LeaseChecker {
     return context.pause(renewedMs + ttlMs / LAWFUL_RATE_RATIO + lateMs - nowMs);
   }
 
-  /**
-   * Requires that the leases of a table's rows are live after every commit. An ephemeral row needs only the row of its
-   * lease, which stays, marked as ended, while the cascade fails.
-   */
-  checkOwned(
-    table: TableHistory<{ lease: bigint | null }>,
-    needs: 'live lease' | 'lease row',
-  ): void {
+  /** Requires that the leases of a table's rows are live after every commit. */
+  checkOwned(table: TableHistory<{ lease: bigint | null }>): void {
     this.#run.defer(() => {
       for (const { ts } of [...table.changes, ...this.#leases.changes]) {
-        const leases = this.#leases
-          .rowsAt(ts)
-          .filter(({ ended }) => !ended || needs === 'lease row');
+        const leases = this.#leases.rowsAt(ts).filter(({ ended }) => !ended);
         const orphan = table
           .rowsAt(ts)
           .find(({ lease }) => lease !== null && !leases.some(({ id }) => id === lease));
@@ -85,7 +77,6 @@ export class LeaseChecker {
   #checkDuration({ id, ttlMs, renewedMs, refusedMs, revokedMs }: HeldLease): void {
     const end = this.#leases.changes.find(({ old }) => old?.id === id);
     requireThat(end !== undefined, `lease ${id} was granted, but its grant has not committed`);
-    if (end?.row !== undefined) reached('coord: a lease ended before its ephemeral rows');
     const endedMs = Math.min(end?.appliedMs ?? 0, refusedMs ?? Infinity);
     if (endedMs >= (revokedMs ?? Infinity)) return;
     reached('coord: a lease expired');

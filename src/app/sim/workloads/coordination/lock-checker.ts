@@ -34,8 +34,8 @@ export class LockChecker {
     this.#run = run;
     this.#locks = run.table('coord.locks');
     this.#queue = run.table('coord.lock_queue');
-    leases.checkOwned(this.#locks, 'live lease');
-    leases.checkOwned(this.#queue, 'live lease');
+    leases.checkOwned(this.#locks);
+    leases.checkOwned(this.#queue);
     run.defer(() => this.#checkGrants());
     run.defer(() => this.#checkFencing(fenced));
   }
