@@ -18,12 +18,15 @@ export class ProtobufEncoder {
   #at = 0;
   readonly #varintBytes = new Uint8Array(VARINT_BYTES_MAX);
   readonly #shared = new WeakMap<object, Uint8Array>();
+  /** A header that is used twice in a row is cached too. */
+  #lastHeader: object | undefined;
 
-  /** `header` replaces the message's own header. The result is valid until the next call. */
+  /** `header` replaces the message's own header, and must never change. The result is valid until the next call. */
   encode(type: MessageType, message: object, header?: object): Buffer {
     this.#buffer = this.#usual;
     this.#at = BUFFER_BYTES;
     this.#fields(type, message as Message, header);
+    this.#lastHeader = header;
     const length = this.#length();
     this.#reserve(GRPC_PREFIX_BYTES);
     const buffer = this.#buffer;
@@ -79,14 +82,16 @@ export class ProtobufEncoder {
   }
 
   #nested(type: MessageType, message: Message): void {
-    const known = type.isShared ? this.#shared.get(message) : undefined;
+    const isRepeatedHeader = message === this.#lastHeader;
+    const isShared = type.isShared || isRepeatedHeader;
+    const known = isShared ? this.#shared.get(message) : undefined;
     if (known !== undefined) {
       this.#bytes(known);
       return;
     }
     const before = this.#length();
     this.#fields(type, message, undefined);
-    if (!type.isShared) return;
+    if (!isShared) return;
     const end = this.#at + this.#length() - before;
     this.#shared.set(message, Buffer.from(this.#buffer.subarray(this.#at, end)));
   }

@@ -30,8 +30,8 @@ export interface CallHost {
   readonly login: EtcdLogin;
   readonly methods: Methods;
   readonly calls: OpenCalls;
-  /** The header of the next response. Only its revision changes. */
-  readonly header: { revision: number };
+  /** Returns the header of a response. Consecutive calls with the same revision return the same object. */
+  headerAt(revision: number): object;
   /** False while the node is cut off from the majority. */
   hasLeader(): boolean;
 }
@@ -140,8 +140,7 @@ export abstract class Call
         this.#renewLogin();
         this.#countWatchers(response);
       }
-      const { header } = this.#host;
-      header.revision = response.header.revision;
+      const header = this.#host.headerAt(response.header.revision);
       if (this.write(response, header) || this.#requests === undefined) return true;
     } catch (error) {
       this.end(error);

@@ -58,7 +58,7 @@ export class EtcdServer {
     const { env, api, members, serveHttp1, isReady, hasLeader, isOwnName } = options;
     const login = new EtcdLogin(options.login);
     const clusterId = createHash('sha256').update(options.clusterId).digest().readUIntBE(0, 6);
-    const header = { clusterId, memberId: options.nodeId, revision: 0, raftTerm: RAFT_TERM };
+    let header = { clusterId, memberId: options.nodeId, revision: 0, raftTerm: RAFT_TERM };
     const refusals = { env, wrongTries: options.login.host.mistakes };
     this.#env = env;
     this.#calls = new OpenCalls(env.counters);
@@ -67,7 +67,8 @@ export class EtcdServer {
       login,
       methods: new Methods({ api, login, members }),
       calls: this.#calls,
-      header,
+      headerAt: (revision) =>
+        header.revision === revision ? header : (header = { ...header, revision }),
       serveHttp1,
       isReady,
       hasLeader,

@@ -57,7 +57,8 @@ export class Candidates {
     this.#range = { key: withSuffix('/'), rangeEnd: withSuffix('0') };
   }
 
-  read(what: 'winner' | 'all keys'): Promise<Queue> {
+  /** `asOf` is a revision that was reached during this call. A read there needs no clock round. */
+  read(what: 'winner' | 'all keys', asOf?: number): Promise<Queue> {
     const request: RangeRequest = {
       ...this.#range,
       limit: what === 'winner' ? 1 : 0,
@@ -73,7 +74,11 @@ export class Candidates {
       maxCreateRevision: 0,
     };
     return this.#host.call(this.#caller, 'r', async (store) => {
-      const [{ kvs, header }, ts] = await store.reads.rangeAt(request, this.#caller.signal);
+      const [{ kvs, header }, ts] = await store.reads.rangeAt(
+        request,
+        this.#caller.signal,
+        asOf as Timestamp | undefined,
+      );
       return { store, kvs, revision: header.revision, ts };
     });
   }
@@ -82,9 +87,9 @@ export class Candidates {
    * Waits until `key` wins. A candidate further back waits for the second candidate ahead of it to leave, and then
    * reads the queue again. So the next in line already knows that it is, and the hand-over needs no read.
    */
-  async waitForTurn(key: Uint8Array): Promise<Turn> {
-    for (;;) {
-      const queue = await this.read('all keys');
+  async waitForTurn(key: Uint8Array, joinedAt: number | undefined): Promise<Turn> {
+    for (let asOf = joinedAt; ;) {
+      const queue = await this.read('all keys', asOf);
       const place = queue.kvs.findIndex((kv) => isSame(kv.key, key));
       const own = queue.kvs[place];
       if (own === undefined) throw new EtcdError('UNKNOWN', 'mutex: session is expired');
@@ -98,6 +103,7 @@ export class Candidates {
         return revision === undefined;
       });
       if (place === 1 && revision !== undefined) return { revision, createRevision };
+      asOf = revision;
     }
   }
 

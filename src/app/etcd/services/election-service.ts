@@ -39,9 +39,12 @@ export class ElectionService {
     const put = putOf(key, value ?? NO_BYTES, lease);
     const failure = value === undefined ? [] : [unlessValueIs(key, value, put)];
     const enqueue = { compare: [isCreatedAt(key, 0)], success: [put], failure };
-    const { succeeded } = await this.#kv.txn(enqueue, caller);
+    const { succeeded, header } = await this.#kv.txn(enqueue, caller);
     try {
-      const turn = await new Candidates(this.#host, caller, name).waitForTurn(key);
+      const turn = await new Candidates(this.#host, caller, name).waitForTurn(
+        key,
+        succeeded ? header.revision : undefined,
+      );
       const leader = { name, key, rev: turn.createRevision, lease };
       return { header: { revision: turn.revision }, leader };
     } catch (error) {

@@ -60,6 +60,9 @@ export class Watcher {
   #notifiesAt: number | undefined;
   readonly #unfinished: KeyChange[] = [];
   #unfinishedBytes = 0;
+  /** The revisions that are being sent, and the index of the next change. */
+  #batch: ChangeBatch<KeyChange> | undefined;
+  #at = 0;
   #isQuiet = true;
   #isClosed = false;
 
@@ -75,9 +78,7 @@ export class Watcher {
   }
 
   start(): void {
-    this.#run().catch((error: unknown) => {
-      if (!this.#isClosed) this.#output.onError(this, error);
-    });
+    this.#run();
   }
 
   close(): void {
@@ -100,41 +101,57 @@ export class Watcher {
     this.catchUp(revision as Timestamp);
   }
 
-  async #run(): Promise<void> {
-    while (!this.#isClosed) {
-      const full = this.#output.blocker(TS_ZERO);
-      if (full !== undefined) {
-        await full;
-        continue;
-      }
-      const { changes, resolved } = await this.#nextRevisions();
-      for (let at = 0; at < changes.length && !(this.#isClosed as boolean);) {
-        const { ts } = must(changes[at]);
-        this.#advance((ts - 1) as Timestamp);
-        const waiting = this.#output.blocker(ts) ?? this.#output.recheck(this.store);
-        if (isPromise(waiting)) await waiting;
-        else at = this.#sendFrom(changes, at);
-      }
-      this.#advance(resolved);
+  /** An event that can be sent at once takes no promise, because thousands of watchers may receive it. */
+  readonly #run = (): void => {
+    try {
+      this.#deliver()?.then(this.#run, this.#fail);
+    } catch (error) {
+      this.#fail(error);
     }
+  };
+
+  readonly #fail = (error: unknown): void => {
+    if (!this.#isClosed) this.#output.onError(this, error);
+  };
+
+  /** Sends what is ready. Returns a promise if it has to wait for anything but the subscription. */
+  #deliver(): Promise<unknown> | undefined {
+    while (!this.#isClosed) {
+      const change = this.#batch?.changes[this.#at];
+      if (this.#batch === undefined) {
+        const full = this.#output.blocker(TS_ZERO);
+        if (full !== undefined) return full;
+        try {
+          this.#batch = this.#pollRevisions();
+        } catch (error) {
+          if (isTooOld(error)) return this.#skipCollected();
+          throw error;
+        }
+        if (this.#batch === undefined) return undefined;
+        this.#at = 0;
+      } else if (change === undefined) {
+        this.#advance(this.#batch.resolved);
+        this.#batch = undefined;
+      } else {
+        this.#advance((change.ts - 1) as Timestamp);
+        const waiting = this.#output.blocker(change.ts) ?? this.#output.recheck(this.store);
+        if (isPromise(waiting)) return waiting;
+        this.#at = this.#sendFrom(this.#batch.changes, this.#at);
+      }
+    }
+    return undefined;
   }
 
   /** Returns the next whole revisions, without the events that the filters exclude. */
-  async #nextRevisions(): Promise<ChangeBatch<KeyChange>> {
-    for (;;) {
-      try {
-        const batch = await this.#subscription.next();
-        const [changes, resolved] = [this.#wholeRevisions(batch), batch.resolved];
-        const { filters } = this.request;
-        if (filters.length === 0) return { changes, resolved };
-        const isSent = ({ isDelete }: KeyChange): boolean =>
-          !filters.includes(isDelete ? 'NODELETE' : 'NOPUT');
-        return { changes: changes.filter(isSent), resolved };
-      } catch (error) {
-        if (!isTooOld(error)) throw error;
-        await this.#skipCollected();
-      }
-    }
+  #pollRevisions(): ChangeBatch<KeyChange> | undefined {
+    const batch = this.#subscription.poll(this.#run);
+    if (batch === undefined) return undefined;
+    const changes = this.#wholeRevisions(batch);
+    const { filters } = this.request;
+    if (filters.length === 0) return { changes, resolved: batch.resolved };
+    const isSent = ({ isDelete }: KeyChange): boolean =>
+      !filters.includes(isDelete ? 'NODELETE' : 'NOPUT');
+    return { changes: changes.filter(isSent), resolved: batch.resolved };
   }
 
   /** Keeps the beginning of a revision that continues in the next batch, and returns the whole ones. */

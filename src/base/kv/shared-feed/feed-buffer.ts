@@ -9,10 +9,23 @@ import { concerns, type ChangeBatch, type KeyedChange, type SourcePorts } from '
 
 export interface Waiter {
   readonly span: Span;
+  /** The result of `placeOf`. */
+  readonly place: Place;
   /** The waiter is also woken when the buffer is resolved at this timestamp. */
-  readonly wakeTs: Timestamp;
-  /** Called once. The span has had no change from the start of the wait up to `unchangedUpTo`. */
+  wakeTs: Timestamp;
+  /** Called once per wait. The span has had no change from the start of the wait up to `unchangedUpTo`. */
   wake(unchangedUpTo: Timestamp, error?: Error): void;
+}
+
+/** Where the waiters for a span are kept. */
+export interface Place {
+  readonly isOneKey: boolean;
+  readonly name: string;
+}
+
+export function placeOf({ start, end }: Span): Place {
+  const isOneKey = end === keyAfter(start);
+  return { isOneKey, name: isOneKey ? start : `${start.length} ${start}${end}` };
 }
 
 interface Group {
@@ -56,22 +69,23 @@ export class FeedBuffer<C extends KeyedChange> {
 
   /** Begins a wait. The waiter must have read everything up to `resolved` in the same synchronous step. */
   add(waiter: Waiter): void {
-    const { span } = waiter;
-    const [groups, name] = this.#placeOf(span);
-    const group = groups.get(name) ?? { span, waiters: new Set() };
-    groups.set(name, group);
+    const { span, place } = waiter;
+    const groups = place.isOneKey ? this.#byKey : this.#bySpan;
+    let group = groups.get(place.name);
+    if (group === undefined) groups.set(place.name, (group = { span, waiters: new Set() }));
     group.waiters.add(waiter);
     if (waiter.wakeTs < TS_MAX) this.#byTime.add(waiter);
   }
 
   /** Ends a wait now. It does nothing if the waiter has already been woken. */
-  wake(waiter: Waiter, unchangedUpTo = this.resolved, error?: Error): void {
-    const [groups, name] = this.#placeOf(waiter.span);
+  wake(waiter: Waiter): void {
+    const { isOneKey, name } = waiter.place;
+    const groups = isOneKey ? this.#byKey : this.#bySpan;
     const waiters = groups.get(name)?.waiters;
     if (waiters?.delete(waiter) !== true) return;
     if (waiters.size === 0) groups.delete(name);
     this.#byTime.delete(waiter);
-    waiter.wake(unchangedUpTo, error);
+    waiter.wake(this.resolved);
   }
 
   close(error?: Error): void {
@@ -111,9 +125,18 @@ export class FeedBuffer<C extends KeyedChange> {
   }
 
   #wakeWaitersFor(key: Key, unchangedUpTo: Timestamp): void {
-    for (const waiter of this.#byKey.get(key)?.waiters ?? []) this.wake(waiter, unchangedUpTo);
-    for (const { span, waiters } of this.#bySpan.values()) {
-      if (spanContains(span, key)) for (const waiter of waiters) this.wake(waiter, unchangedUpTo);
+    this.#wakeGroup(this.#byKey, key, unchangedUpTo);
+    for (const [name, { span }] of this.#bySpan)
+      if (spanContains(span, key)) this.#wakeGroup(this.#bySpan, name, unchangedUpTo);
+  }
+
+  #wakeGroup(groups: Map<string, Group>, name: string, upTo: Timestamp, error?: Error): void {
+    const group = groups.get(name);
+    if (group === undefined) return;
+    groups.delete(name);
+    for (const waiter of group.waiters) {
+      if (waiter.wakeTs < TS_MAX) this.#byTime.delete(waiter);
+      waiter.wake(upTo, error);
     }
   }
 
@@ -132,14 +155,8 @@ export class FeedBuffer<C extends KeyedChange> {
   }
 
   #wakeAll(unchangedUpTo: Timestamp, error?: Error): void {
-    for (const { waiters } of [...this.#byKey.values(), ...this.#bySpan.values()]) {
-      for (const waiter of waiters) this.wake(waiter, unchangedUpTo, error);
-    }
-  }
-
-  #placeOf({ start, end }: Span): [groups: Map<string, Group>, name: string] {
-    if (end === keyAfter(start)) return [this.#byKey, start];
-    return [this.#bySpan, `${start.length} ${start}${end}`];
+    for (const groups of [this.#byKey, this.#bySpan])
+      for (const name of groups.keys()) this.#wakeGroup(groups, name, unchangedUpTo, error);
   }
 
   #firstAbove(ts: Timestamp): number {

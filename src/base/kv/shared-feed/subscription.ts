@@ -5,7 +5,7 @@ import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../timest
 import { KvError } from '../kv-errors.ts';
 import type { ChangeBatch, ChangeSource, KeyedChange, SourcePorts } from './change-source.ts';
 import { concerns } from './change-source.ts';
-import type { FeedBuffer, Waiter } from './feed-buffer.ts';
+import { placeOf, type FeedBuffer, type Waiter } from './feed-buffer.ts';
 import { PrivateFeed } from './private-feed.ts';
 
 export interface SubscriptionHost<C extends KeyedChange> {
@@ -15,6 +15,8 @@ export interface SubscriptionHost<C extends KeyedChange> {
   buffer(position: Timestamp): FeedBuffer<C>;
   onClose(subscription: Subscription<C>): void;
 }
+
+const RESOLVED = Promise.resolve();
 
 export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
   readonly #host: SubscriptionHost<C>;
@@ -27,15 +29,28 @@ export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
   /** The timestamp of those changes. */
   #unfinishedTs = TS_MAX;
   #private: PrivateFeed<C> | undefined;
-  #wakeTs = TS_MAX;
-  /** Ends the current wait. */
-  #interrupt: (() => void) | undefined;
+  readonly #waiter: Waiter;
+  /** Set during a wait. `#waitingIn` is set too if the wait is for the shared buffer. */
+  #onReady: (() => void) | undefined;
+  #waitingIn: FeedBuffer<C> | undefined;
   #error: Error | undefined;
+  #isClosed = false;
 
   constructor(host: SubscriptionHost<C>, span: Span, after: Timestamp) {
     this.#host = host;
     this.#span = span;
     this.#position = after;
+    this.#waiter = {
+      span,
+      place: placeOf(span),
+      wakeTs: TS_MAX,
+      wake: (unchangedUpTo, error) => {
+        this.#waitingIn = undefined;
+        this.#position = maxTimestamp(this.#position, unchangedUpTo);
+        this.#error ??= error;
+        this.#interrupt();
+      },
+    };
   }
 
   /** Whether the subscription last read from a private feed, which is still open. */
@@ -44,35 +59,62 @@ export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
   }
 
   /**
-   * Waits until the span has changes, or until `wakeAt` applies. Calls must not overlap. It throws what the feed throws,
-   * such as `too_old`, and `cancelled` after `close`. The subscription is unusable after an error.
+   * Waits until the span has changes, or until `wakeAt` applies. Calls must not overlap. It throws what the feed
+   * throws, such as `too_old`, and `cancelled` after `close`. The subscription is unusable after an error.
    */
   async next(): Promise<ChangeBatch<C>> {
     for (;;) {
+      const batch = await new Promise<ChangeBatch<C> | undefined>((resolve) => {
+        const ready = this.poll(() => resolve(undefined));
+        if (ready !== undefined) resolve(ready);
+      });
+      if (batch !== undefined) return batch;
+    }
+  }
+
+  /**
+   * Like `next`, but cheaper with many subscribers. If no batch is ready, it returns undefined, and later calls
+   * `onReady` once, from a microtask. The caller then polls again.
+   */
+  poll(onReady: () => void): ChangeBatch<C> | undefined {
+    const waiter = this.#waiter;
+    for (;;) {
       if (this.#error !== undefined) throw this.#error;
+      if (this.#isClosed) throw new KvError('cancelled', 'the feed was closed');
       const buffer = this.#host.buffer(this.#position);
       const isBehind = this.#position < buffer.floor || this.#deliveredAbove > 0;
       const changes = isBehind ? this.#readPrivate() : this.#readShared(buffer);
-      const isDue = this.#position >= this.#wakeTs;
-      if (isDue) this.#wakeTs = TS_MAX;
+      const isDue = this.#position >= waiter.wakeTs;
+      if (isDue) waiter.wakeTs = TS_MAX;
       if (isDue || (changes !== undefined && changes.length > 0))
         return { changes: changes ?? [], resolved: this.#position };
-      if (!isBehind) await this.#waitForShared(buffer);
-      else if (changes === undefined) await this.#waitForPrivate();
+      if (isBehind && changes !== undefined) continue;
+      this.#onReady = onReady;
+      if (isBehind) this.#private?.request();
+      else (this.#waitingIn = buffer).add(waiter);
+      return undefined;
     }
   }
 
   /** Makes the pending or a later call of `next` return once `resolved` has reached `ts`, even without changes. */
   wakeAt(ts: Timestamp): void {
-    this.#wakeTs = minTimestamp(this.#wakeTs, ts);
-    this.#interrupt?.();
+    this.#waiter.wakeTs = minTimestamp(this.#waiter.wakeTs, ts);
+    this.#interrupt();
   }
 
   close(): void {
-    this.#error ??= new KvError('cancelled', 'the feed was closed');
+    this.#isClosed = true;
     this.#private?.close();
-    this.#interrupt?.();
+    this.#interrupt();
     this.#host.onClose(this);
+  }
+
+  /** Ends the current wait, if there is one. */
+  #interrupt(): void {
+    this.#waitingIn?.wake(this.#waiter);
+    const onReady = this.#onReady;
+    this.#onReady = undefined;
+    if (onReady !== undefined) void RESOLVED.then(onReady);
   }
 
   #readShared(buffer: FeedBuffer<C>): readonly C[] {
@@ -87,7 +129,7 @@ export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
   #readPrivate(): readonly C[] | undefined {
     if (this.#private?.isOpen !== true) {
       const { ports, privateFeeds: slots } = this.#host;
-      const onReady = (): void => this.#interrupt?.();
+      const onReady = (): void => this.#interrupt();
       const options = { slots, span: this.#span, after: this.#position, onReady };
       this.#private = new PrivateFeed(ports, options);
       this.#toSkip = this.#deliveredAbove;
@@ -105,28 +147,5 @@ export class Subscription<C extends KeyedChange> implements ChangeSource<C> {
       this.#deliveredAbove++;
     }
     return changes;
-  }
-
-  #waitForPrivate(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#interrupt = resolve;
-      this.#private?.request();
-    });
-  }
-
-  #waitForShared(buffer: FeedBuffer<C>): Promise<void> {
-    return new Promise((resolve) => {
-      const waiter: Waiter = {
-        span: this.#span,
-        wakeTs: this.#wakeTs,
-        wake: (unchangedUpTo, error) => {
-          this.#position = maxTimestamp(this.#position, unchangedUpTo);
-          this.#error ??= error;
-          resolve();
-        },
-      };
-      this.#interrupt = () => buffer.wake(waiter);
-      buffer.add(waiter);
-    });
   }
 }
