@@ -84,6 +84,11 @@ function watchParts(flags: CoordBenchFlags): Part[] {
   return [
     ...single,
     compared(
+      { name: 'watch-forwarded', title: 'write to event, both at a follower, median', unit },
+      sides,
+      watching({ ...ONE_WATCHER, placement: 'follower', writesAtFollower: true }),
+    ),
+    compared(
       { name: 'fanout-shared', title: '1,000 watchers of one key, p99', unit, bar: 1 },
       sides,
       watching({ ...MANY_WATCHERS, keys: 1 }),

@@ -20,6 +20,8 @@ export interface WatchShape {
   readonly keys: number;
   readonly connections: number;
   readonly placement: 'leader' | 'follower' | 'spread';
+  /** If true, the writer is at the follower too, instead of at the leader. */
+  readonly writesAtFollower?: boolean;
   readonly writesPerSecond: number;
   /** The percentile that is the result. */
   readonly percentile: number;
@@ -115,7 +117,8 @@ export async function measureWatchLatency(
     const own = watchers.filter((_watcher, i) => i % connections === connection);
     return coordinator.watch((leader + offset) % MEMBERS, own);
   });
-  const [write] = await Promise.all([coordinator.writer(leader), ...watching]);
+  const writerMember = shape.writesAtFollower === true ? (leader + 1) % MEMBERS : leader;
+  const [write] = await Promise.all([coordinator.writer(writerMember), ...watching]);
 
   const failures: unknown[] = [];
   const replies: Promise<unknown>[] = [];

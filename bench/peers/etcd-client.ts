@@ -5,15 +5,10 @@
  *
  * TLS, authentication and failover are not supported.
  */
-import http2 from 'node:http2';
-import { SqlFailure } from '../workload.ts';
 import { WatchStream } from './etcd-watch.ts';
+import { failure, GrpcConnection, type GrpcStream } from './grpc-connection.ts';
 import type { OnMessage } from './grpc-frames.ts';
-import { HEAD_BYTES, framed, messageSplitter } from './grpc-frames.ts';
 import { bytesOf, encodeProto, fieldsOf, idOf, numberOf } from './protobuf.ts';
-
-/** The HTTP/2 flow control window. It is larger than any response here, so flow control never blocks the server. */
-const WINDOW_BYTES = 16 << 20;
 
 const KV = '/etcdserverpb.KV';
 const LEASE = '/etcdserverpb.Lease';
@@ -50,25 +45,15 @@ export interface KeyAtRevision {
 }
 
 export class EtcdClient {
-  readonly #session: http2.ClientHttp2Session;
+  readonly #connection: GrpcConnection;
 
-  private constructor(session: http2.ClientHttp2Session) {
-    this.#session = session;
+  private constructor(connection: GrpcConnection) {
+    this.#connection = connection;
   }
 
   /** Connects to an etcd member. Rejects with 08001 if the connection fails. */
-  static connect(url: string): Promise<EtcdClient> {
-    return new Promise((resolve, reject) => {
-      const session = http2.connect(url, { settings: { initialWindowSize: WINDOW_BYTES } });
-      session.once('error', (error: Error) => reject(new SqlFailure('08001', error.message)));
-      session.once('connect', () => {
-        session.removeAllListeners('error');
-        // Requests in progress get the error through their own streams.
-        session.on('error', () => undefined);
-        session.setLocalWindowSize(WINDOW_BYTES);
-        resolve(new EtcdClient(session));
-      });
-    });
+  static async connect(url: string): Promise<EtcdClient> {
+    return new EtcdClient(await GrpcConnection.connect(url));
   }
 
   /** Returns the revision of the write. */
@@ -141,7 +126,7 @@ export class EtcdClient {
         else reject(failure(`lease ${id} ended before its renewal`));
         stream.end();
       });
-      stream.write(framed(encodeProto([[LEASE_ID, id]])));
+      stream.write(encodeProto([[LEASE_ID, id]]));
     });
   }
 
@@ -174,13 +159,13 @@ export class EtcdClient {
 
   /** Opens a stream for watches. `onEnd` is called when it fails or the client is closed. */
   openWatchStream(onEnd: (error: Error) => void): WatchStream {
-    const watches = new WatchStream((message) => void stream.write(framed(message)));
+    const watches = new WatchStream((message) => stream.write(message));
     const stream = this.#stream('/etcdserverpb.Watch/Watch', onEnd, watches.receive.bind(watches));
     return watches;
   }
 
   close(): void {
-    this.#session.destroy();
+    this.#connection.close();
   }
 
   #txn(compare: Buffer, first: Buffer, second: Buffer): Promise<Buffer> {
@@ -194,62 +179,21 @@ export class EtcdClient {
 
   #call(path: string, message: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      const chunks: Buffer[] = [];
-      const stream = this.#request(path, (error) => {
-        if (error === undefined) resolve(unframed(chunks));
-        else reject(error);
-      });
-      stream.on('data', (chunk: Buffer) => chunks.push(chunk));
-      stream.end(framed(message));
+      let response: Buffer | undefined;
+      const onMessage: OnMessage = (bytes, start, end) => (response = bytes.subarray(start, end));
+      const onEnd = (error?: Error): void => {
+        if (error === undefined && response !== undefined) resolve(response);
+        else reject(error ?? failure('no answer'));
+      };
+      this.#connection.open(path, onMessage, onEnd).end(message);
     });
   }
 
-  #stream(
-    path: string,
-    onEnd: (error: Error) => void,
-    onMessage: OnMessage,
-  ): http2.ClientHttp2Stream {
-    const stream = this.#request(path, (error) => onEnd(error ?? failure(`${path} has ended`)));
-    const split = messageSplitter(onMessage);
-    stream.on('data', (chunk: Buffer) => {
-      try {
-        split(chunk);
-      } catch (error) {
-        onEnd(error as Error);
-      }
-    });
-    // The stream closes, and reports the server's status, only after both sides have ended it.
-    stream.once('end', () => stream.end());
-    return stream;
+  #stream(path: string, onEnd: (error: Error) => void, onMessage: OnMessage): GrpcStream {
+    return this.#connection.open(path, onMessage, (error) =>
+      onEnd(error ?? failure(`${path} has ended`)),
+    );
   }
-
-  #request(path: string, onEnd: (error?: SqlFailure) => void): http2.ClientHttp2Stream {
-    if (this.#session.destroyed || this.#session.closed) throw failure('the connection is closed');
-    const stream = this.#session.request({
-      ':method': 'POST',
-      ':path': path,
-      'content-type': 'application/grpc',
-      te: 'trailers',
-    });
-    let status: string | undefined;
-    let said = '';
-    const note = (headers: http2.IncomingHttpHeaders): void => {
-      if (headers['grpc-status'] !== undefined) status = String(headers['grpc-status']);
-      if (headers['grpc-message'] !== undefined) said = String(headers['grpc-message']);
-    };
-    stream.on('response', note);
-    stream.on('trailers', note);
-    stream.on('error', (error: Error) => onEnd(failure(error.message)));
-    stream.once('close', () => {
-      if (status === '0') onEnd();
-      else onEnd(failure(status === undefined ? 'no answer' : `${said} (${status})`));
-    });
-    return stream;
-  }
-}
-
-function failure(why: string): SqlFailure {
-  return new SqlFailure('08006', `etcd: ${why}`);
 }
 
 function putRequest(key: string, value: string, lease?: bigint): Buffer {
@@ -279,10 +223,4 @@ function firstKeyOf(rangeResponse: Buffer | undefined): Buffer | undefined {
 
 function revisionOf(response: Buffer): number {
   return numberOf(bytesOf(response, RESPONSE_HEADER), HEADER.revision);
-}
-
-function unframed(chunks: readonly Buffer[]): Buffer {
-  const [first] = chunks;
-  const bytes = chunks.length === 1 && first !== undefined ? first : Buffer.concat(chunks);
-  return bytes.subarray(HEAD_BYTES);
 }

@@ -1,5 +1,5 @@
 /** The framing of gRPC messages in an HTTP/2 stream: a flag byte, a 32-bit length, and the message. */
-export const HEAD_BYTES = 5;
+const HEAD_BYTES = 5;
 
 /** Receives a message as a part of a larger buffer. */
 export type OnMessage = (bytes: Buffer, start: number, end: number) => void;

@@ -8,6 +8,7 @@ import process from 'node:process';
 import type { IOptions } from 'etcd3';
 import { Etcd3, EtcdAuthenticationFailedError, EtcdLockFailedError } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { EtcdClient } from '../../bench/peers/etcd-client.ts';
 import { findProgram, temporaryDirectory } from '../../bench/peers/programs.ts';
 import {
   issueAuthority,
@@ -132,6 +133,15 @@ async function etcdctl(line: string, input?: string): Promise<string> {
 
 const revisionOf = async (line: string): Promise<number> =>
   JSON.parse(await etcdctl(`${line} -w json`)).header.revision;
+
+it("the benchmark's client sends more than a flow control window at once, and reports errors", async () => {
+  const client = await EtcdClient.connect(`http://${hosts[0]}`);
+  onTestFinished(() => client.close());
+  const values = Array.from({ length: 200 }, (_, i) => String(i).padEnd(10_000, 'x'));
+  await Promise.all(values.map((value, i) => client.put(`bench/${i}`, value)));
+  expect(await Promise.all(values.map((_, i) => client.get(`bench/${i}`)))).toEqual(values);
+  await expect(client.revokeLease(5n)).rejects.toThrow('requested lease not found (5)');
+});
 
 describe.runIf(wants('etcdctl'))('etcdctl', () => {
   it('puts, gets, deletes and runs transactions', async () => {

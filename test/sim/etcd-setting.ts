@@ -141,7 +141,11 @@ export class EtcdSetting {
     return (await this.settle(this.at(id).range(range('?'), ROOT))).header.revision;
   }
 
-  async watch(id: number, createRequest: WatchCreateRequest, call = ROOT): Promise<WatchClient> {
+  async watch(
+    id: number,
+    createRequest: WatchCreateRequest,
+    call = callBy(ROOT.user),
+  ): Promise<WatchClient> {
     const client = new WatchClient(this.at(id), call);
     await this.settle(client.ask({ createRequest }));
     return client;
