@@ -47,6 +47,9 @@ function isExpected(
 ): boolean {
   // The manual lists this refusal among the differences from PostgreSQL.
   if (/^ERROR 0A000 renaming type range_\d+ is not supported/.test(quorate ?? '')) return true;
+  // The manual also lists this refusal, which PostgreSQL 15.20 added.
+  if (/^ERROR 0A000 cannot alter .* because (?!column ")[^"]* uses it/.test(postgres ?? ''))
+    return true;
   // A change of type can have several obstacles, which the two servers check in different orders.
   return sql.endsWith(' type bigint') && postgres !== undefined && quorate !== undefined;
 }
@@ -89,7 +92,10 @@ export class GraphComparison {
       if (isCreated) {
         missing.delete(object.name);
         this.#objects.push(object);
-      } else if (postgres.error !== quorate.error) {
+      } else if (
+        postgres.error !== quorate.error &&
+        !isExpected('', postgres.error, quorate.error)
+      ) {
         const lines = [
           `${postgres.error ?? 'succeeds'}, but Quorate: ${quorate.error ?? 'succeeds'}`,
         ];
