@@ -52,7 +52,7 @@ export class KvService {
     try {
       summary = checkTxn(request);
     } catch (error) {
-      return Promise.reject(translated(error));
+      return Promise.reject(translated(error) as Error);
     }
     const { reads, puts, deletes } = summary;
     const privileges = (reads ? 'r' : '') + (puts ? 'aw' : '') + (deletes ? 'd' : '');

@@ -70,9 +70,7 @@ export function coordWorkload({ name, clients, splits, start }: CoordWorkload): 
 
 function startExpiry({ id, sessions }: Machine): void {
   const warn = (message: string, error: unknown): void => {
-    // The cascade of a lease can time out in a slow cluster. It is then repeated.
-    const isExpected = message.startsWith('could not delete the ephemeral rows');
-    inCallback(() => requireThat(isExpected, `node ${id} ${message}: ${inspect(error)}`));
+    inCallback(() => requireThat(false, `node ${id} ${message}: ${inspect(error)}`));
   };
   sessions?.coord.start({ warn });
 }
