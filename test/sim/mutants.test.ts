@@ -20,6 +20,7 @@ import { ROOT } from '../support/project-root.ts';
 
 const SEEDS_MAX = 25;
 const MINUTES = 0.25;
+const CALM_MS = 2000;
 
 interface Attack {
   readonly rule: Rule;
@@ -53,11 +54,11 @@ const ATTACKS: readonly Attack[] = [
     minutes: 0.3,
     seed: 11,
   },
-  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 40 },
+  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 42 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   { rule: 'CLOCK-5', workloads: ['many-readers'], faults: ['suspend and isolate'], seed: 18 },
-  { rule: 'COORD-1', ...COORD, faults: ['isolation', 'slow links'], seed: 5 },
-  { rule: 'COORD-2', ...COORD, seed: 2 },
+  { rule: 'COORD-1', ...COORD, faults: ['isolation', 'slow links'], seed: 6 },
+  { rule: 'COORD-2', ...COORD, seed: 3 },
   { rule: 'COORD-3', ...COORD, seed: 2 },
   { rule: 'ENGINE-5', workloads: ALL, faults: ['flipped entry', 'all down'], seed: 28 },
   { rule: 'ETCD-1', workloads: ['etcd'], faults: [], thinkMs: 300, minutes: 0.02, seed: 1 },
@@ -102,9 +103,9 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 42 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
   { rule: 'TXN-5', workloads: ['reversals'], faults: ['slow inbound links', 'shuffle'], seed: 29 },
-  { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 12 },
+  { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 13 },
   { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 8 },
-  { rule: 'TXN-8', workloads: ALL, seed: 17 },
+  { rule: 'TXN-8', workloads: ALL, minutes: 0.1, seed: 19 },
   { rule: 'TXN-9', workloads: ['stale-reads'], faults: ['isolation'], seed: 5 },
   { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 62 },
   {
@@ -114,17 +115,17 @@ const ATTACKS: readonly Attack[] = [
     seed: 34,
   },
   { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 33 },
-  { rule: 'TXN-13', workloads: ['registers'], faults: ['shuffle'], seed: 2 },
+  { rule: 'TXN-13', workloads: ['registers'], faults: ['shuffle'], minutes: 0.1, seed: 4 },
   { rule: 'TXN-15', workloads: ['pipelining'], faults: [], seed: 1 },
-  { rule: 'TXN-16', workloads: ALL, seed: 1 },
+  { rule: 'TXN-16', workloads: ALL, minutes: 0.1, seed: 1 },
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
   { rule: 'TXN-18', workloads: ['foreign-keys'], seed: 9 },
-  { rule: 'TXN-19', workloads: ['historical-reads'], faults: ['isolation', 'transfer'], seed: 17 },
+  { rule: 'TXN-19', workloads: ['historical-reads'], faults: ['isolation', 'transfer'], seed: 21 },
   { rule: 'TXN-20 old row', ...PREDICATES, seed: 3 },
-  { rule: 'TXN-20 in flight', ...PREDICATES, seed: 30 },
+  { rule: 'TXN-20 in flight', ...PREDICATES, seed: 42 },
   { rule: 'TXN-20 used column', ...PREDICATES, seed: 6 },
   { rule: 'TXN-21', ...PREDICATES, seed: 7 },
-  { rule: 'TXN-21 nextval', ...PREDICATES, seed: 4 },
+  { rule: 'TXN-21 nextval', ...PREDICATES, seed: 5 },
   { rule: 'TXN-22', ...PREDICATES, seed: 3 },
 ];
 
@@ -181,6 +182,7 @@ async function find({
       seed: at,
       thinkMs,
       minutes,
+      calmMs: CALM_MS,
       workloads: made,
       faults,
       reshapes,

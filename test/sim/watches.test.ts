@@ -155,6 +155,9 @@ it.each([
   };
   const current = 'SELECT row_revision FROM t WHERE id = 1';
   for (let round = 0; round < 6; round++) {
+    // A lost swap makes a node avoid the leader for a while, and a successful one ends that.
+    for (const client of clients.slice(0, 3))
+      expect(await at.world.settle(swap(client, await value(admin, current)))).toBe(true);
     // A lock that is compatible with the update must not keep it waiting for ever.
     if (round === 2) await run(admin, 'BEGIN; SELECT FROM t WHERE id = 1 FOR KEY SHARE');
     const revision = await value(must(clients[0]), current);

@@ -64,6 +64,8 @@ export interface SimulationOptions {
   readonly hasBackups?: boolean | undefined;
   /** Duration of the fault injection phase, in virtual minutes. */
   readonly minutes: number;
+  /** How long the clients go on after the faults have ended. This is most of a short run's cost. */
+  readonly calmMs?: number;
   /** Called with each line of the fault log as it is written. */
   readonly onStory?: ((line: string) => void) | undefined;
   readonly watcher?: ((cluster: EmbeddedCluster) => RunWatcher) | undefined;
@@ -344,7 +346,7 @@ class Simulation {
     this.#backups?.heal();
     await this.#injector.heal();
     this.#hasHealed = true;
-    await this.#pass(CALM_MS);
+    await this.#pass(this.#options.calmMs ?? CALM_MS);
     this.#isOver = true;
     this.#feeds?.calm();
     await this.#world.settle(all, DRAIN_MS);
