@@ -136,7 +136,7 @@ describe('the expiry of leases', () => {
 
   it.each([
     ['fails', `RAISE 'not now'`, BOUND_MS],
-    ['is slow', 'PERFORM pg_sleep(100)', BOUND_MS + 11_000],
+    ['is slow', 'PERFORM pg_sleep(100)', BOUND_MS + 21_000],
   ])('frees locks and keys if a trigger %s, and retries', async (_, obstacle, boundMs) => {
     const coord = await CoordSetting.start(`${MEMBERS} CREATE ROLE ann; CREATE TABLE log (who text);
       CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -160,7 +160,7 @@ describe('the expiry of leases', () => {
       expect(await client.ask(`INSERT INTO members VALUES (9, ${lease})`)).toBe('23503');
     expect(coord.warnings.join()).toContain('could not delete the ephemeral rows of lease');
     await client.ask(`INSERT INTO log VALUES ('go')`);
-    await world.run(12_000);
+    await world.run(22_000);
     expect(await client.ask(LEASES)).toBe('0');
     expect(await client.ask('SELECT who FROM log ORDER BY 1')).toBe('ann ann ann ann go');
   });

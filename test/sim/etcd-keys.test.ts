@@ -37,6 +37,16 @@ describe("etcd's keys", () => {
     const last = await etcd.put(2, 'k8', 'split');
     expect(await etcd.pairs(1, 'k8')).toEqual(['k8=split']);
     expect(await etcd.revision(1)).toBe(last);
+
+    await etcd.sql(`ALTER TABLE coord.kv_state SPLIT AT VALUES ('a'), ('z')`);
+    await etcd.revision(3);
+    // The new range has cached a version of `coord.kv`, and does not see it change.
+    await etcd.sql('GRANT SELECT ON coord.kv TO PUBLIC');
+    const watch = await etcd.watch(3, watching('k8'));
+    await etcd.put(2, 'k8', 'again');
+    await etcd.pass(1000);
+    expect(watch.events).toHaveLength(1);
+    expect(await etcd.pairs(1, 'k8')).toEqual(['k8=again']);
   });
 
   it('runs a transaction in one request, at a leader that does not serve the API', async () => {

@@ -5,7 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { KvVersion, SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { Key } from '../../../src/base/span.ts';
+import { spanContains, type Key } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';
@@ -80,8 +80,12 @@ async function readWithRevision(
     return await txn.getVersions([...keys, revisionKey], table.fence);
   } catch (error) {
     if (!(error instanceof SchemaMismatch)) throw error;
-    // After a manual split between the tables, the revision row's range does not have the fence of `coord.kv`.
-    const versions = await txn.getVersions(keys, table.fence);
-    return versions.concat(await txn.getVersions([revisionKey], state.fence));
+    // After a split between the tables, a range of `coord.kv_state` does not have the fence of `coord.kv`.
+    const isState = (key: Key): boolean => spanContains(state.span, key);
+    const stateKeys = [...keys.filter(isState), revisionKey];
+    const others = keys.filter((key) => !isState(key));
+    const ofTable = [...(await txn.getVersions(others, table.fence))];
+    const ofState = [...(await txn.getVersions(stateKeys, state.fence))];
+    return [...keys, revisionKey].map((key) => (isState(key) ? ofState : ofTable).shift());
   }
 }

@@ -21,8 +21,11 @@ import { leaseRow, readLease, type Lease } from './lease-rows.ts';
 import type { LeasePorts, LeaseTables } from './lease-tables.ts';
 import { commitOnce, inOwnTransaction, isRetryable, retrying } from './lease-tables.ts';
 
-/** The time limit of one attempt at the cascades. There are two, with and without row locks. */
-const ATTEMPT_MS = 5000;
+/**
+ * The time limit of one attempt at the cascades. There are two, with and without row locks. A request to an unavailable
+ * range fails sooner, and is repeated.
+ */
+const ATTEMPT_MS = 10_000;
 const LOCK_WAIT_MS = 100;
 const WARNING_INTERVAL_MS = 1000;
 
