@@ -234,8 +234,9 @@ function admit(version: KeyCatalogVersion, { user, pinned }: Caller, needed: str
   return role;
 }
 
-/** The node reports a start-up or a lost quorum elsewhere. */
+/** The node reports a start-up, an unfinished upgrade or a lost quorum elsewhere. */
 function isTransient(error: unknown): boolean {
+  if (error instanceof EtcdError) return error.status === 'UNAVAILABLE';
   if (!(error instanceof SqlError)) return error instanceof KvError;
   return error.sqlState === SQLSTATE.CANNOT_CONNECT_NOW || error.sqlState === SQLSTATE.SYSTEM_ERROR;
 }
