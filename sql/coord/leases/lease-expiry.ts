@@ -32,6 +32,8 @@ const TICK_MS = 50;
 /** Another node waits this long for the leader. It waits longer while leases keep ending, up to the maximum. */
 const STEP_IN_MS = 300;
 const STEP_IN_MAX_MS = 2000;
+/** If more than a few leases are due, the leader gets more time. Other nodes would only repeat its work and conflict. */
+const BACKLOG = { few: 10, msPerLease: 10, maxMs: 10_000 };
 const EXPIRY_BATCH_MAX = 250;
 const BATCHES_AT_ONCE = 16;
 /**
@@ -191,9 +193,12 @@ export class LeaseExpiry {
     const nowMs = this.#clock.nowMs();
     if (this.#group !== undefined && nowMs < this.#group.startMs + GROUP_WAIT_MS) return;
     const due: TrackedLease[] = [];
-    for (const lease of this.#deadlines.takeDue(nowMs)) {
+    const overdue = this.#deadlines.takeDue(nowMs);
+    const { few, msPerLease, maxMs } = BACKLOG;
+    const backlogMs = Math.min(Math.max(0, overdue.length - few) * msPerLease, maxMs);
+    for (const lease of overdue) {
       const isLeader = kv.leaderOf(leases.primaryKey([lease.id])) === kv.nodeId;
-      if (nowMs < (isLeader ? lease.deadlineMs : this.#stepInMs(lease))) {
+      if (nowMs < (isLeader ? lease.deadlineMs : this.#stepInMs(lease) + backlogMs)) {
         this.#deadlines.schedule(lease, nowMs + (lease.isEnded ? RETRY_MS : 0));
       } else if (lease.isEnded)
         void this.#attempt([lease], this.#cleanups, () => this.#cleanUp(lease));
