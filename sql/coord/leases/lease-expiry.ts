@@ -32,7 +32,7 @@ const TICK_MS = 50;
 /** Another node waits this long for the leader. It waits longer while leases keep ending, up to the maximum. */
 const STEP_IN_MS = 300;
 const STEP_IN_MAX_MS = 2000;
-/** If more than a few leases are due, the leader gets more time. Other nodes would only repeat its work and conflict. */
+/** If more than a few leases are due, the leader gets more time. Other nodes would only repeat its work. */
 const BACKLOG = { few: 10, msPerLease: 10, maxMs: 10_000 };
 const EXPIRY_BATCH_MAX = 250;
 const BATCHES_AT_ONCE = 16;
