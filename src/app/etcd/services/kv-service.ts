@@ -47,12 +47,12 @@ export class KvService {
     return must((await this.txn(request, caller)).responses[0]?.responseDeleteRange);
   }
 
-  txn(request: KeyTxn, caller: Caller): Promise<TxnResponse> {
+  async txn(request: KeyTxn, caller: Caller): Promise<TxnResponse> {
     let summary: TxnSummary;
     try {
       summary = checkTxn(request);
     } catch (error) {
-      return Promise.reject(translated(error) as Error);
+      throw translated(error);
     }
     const { reads, puts, deletes } = summary;
     const privileges = (reads ? 'r' : '') + (puts ? 'aw' : '') + (deletes ? 'd' : '');
