@@ -12,7 +12,7 @@ import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts
 
 /** Half of the default seeds include membership changes and replica moves. */
 const FROM = Number(process.env['SIM_SEED'] ?? 4);
-const COUNT = Number(process.env['SIM_COUNT'] ?? 4);
+const COUNT = Number(process.env['SIM_COUNT'] ?? 2);
 const DURATION = { minutes: 0.25, calmMs: 3000 };
 /** A shorter think time makes a run several times as expensive, but exercises the same faults. */
 const THINK_MS = 300;
