@@ -177,7 +177,11 @@ module.exports = {
       '^src/app/import/',
       '^(src/(base|app/(client|import))/|sql/parser/print/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
     ),
-    only('page', '^src/app/console/page/', '^(src/(app/console|base)/|node_modules/preact)'),
+    only(
+      'page',
+      '^src/app/console/page/',
+      '^(src/(app/console|base)/|node_modules/(preact|uplot))',
+    ),
     {
       name: 'the-page-runs-in-browsers-only',
       severity: 'error',

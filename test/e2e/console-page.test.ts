@@ -5,10 +5,13 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SCENARIOS } from '../../src/app/console/replay.ts';
 import { launchChromium, wantsChromium } from '../support/chromium.ts';
-import { ConsolePage, DemoConsole } from '../support/demo-console.ts';
+import { ConsolePage, DemoConsole, MARKUP } from '../support/demo-console.ts';
 import { ProcessCluster, until } from '../support/process-cluster.ts';
-
-const MARKUP = '<img src=//elsewhere.invalid/x onerror=alert(1)>';
+import { testActivityTab } from './console-tabs/activity.ts';
+import { testBackupsTab } from './console-tabs/backups.ts';
+import { testDataTab } from './console-tabs/data.ts';
+import { testHealthTab } from './console-tabs/health.ts';
+import { testStatementsTab } from './console-tabs/statements.ts';
 
 describe.skipIf(!wantsChromium())('the console in a browser', () => {
   let demo: DemoConsole;
@@ -91,16 +94,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     const waiter = await tab.send(`DELETE FROM ${table}`, 2);
     await tab.panel('Transactions').getByText('blocked by').waitFor();
 
-    await tab.ask("BACKUP TO 'file:shown' WITH (standalone)", 3);
-
-    await tab.go('Operate');
-    await tab
-      .panel('Backups')
-      .getByRole('row', { name: /file:shown full .* ago/ })
-      .waitFor();
-    await tab.panel('Lock contention').getByText(MARKUP).first().waitFor();
-    await tab.panel('Ranges by size').getByText(MARKUP).first().waitFor();
-    await tab.page.locator('.plot .pen[d*="L"]').first().waitFor({ state: 'attached' });
+    await tab.go('Activity');
     const running = tab
       .panel('Running')
       .getByRole('row')
@@ -183,7 +177,15 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     await page.close();
   });
 
+  const shared = () => ({ demo, tab });
+  describe('the Health tab', () => testHealthTab(shared));
+  describe('the Statements tab', () => testStatementsTab(shared));
+  describe('the Activity tab', () => testActivityTab(shared));
+  describe('the Backups tab', () => testBackupsTab(shared));
+  describe('the Data tab', () => testDataTab(shared));
+
   it('shows an alert when the server does not respond', async () => {
+    await tab.go('Live');
     await demo.stopDemo();
     await tab.page.getByRole('alert').getByText('is not responding').waitFor();
   });
@@ -199,12 +201,12 @@ it.runIf(wantsChromium())(
     const origin = `http://127.0.0.1:${cluster.first.httpPort}`;
     const tab = new ConsolePage(await browser.newPage(), origin);
     const { page } = tab;
-    await page.goto(origin);
+    await page.goto(`${origin}/#live`);
     const input = page.getByRole('textbox', { name: 'SQL' });
     await input.fill('SELECT current_user');
     await input.press('Enter');
-    await page.getByLabel('user').fill('ann');
-    await page.getByLabel('password').fill('x');
+    await tab.panel('SQL').getByLabel('user').fill('ann');
+    await tab.panel('SQL').getByLabel('password').fill('x');
     await tab.press('Connect');
     await input.press('ArrowUp');
     await input.press('Enter');

@@ -16,6 +16,15 @@ import { until } from './process-cluster.ts';
 const NODES_MAX = 5;
 const WAIT_MAX_MS = 60_000;
 
+/** A name or value that must be shown as text. */
+export const MARKUP = '<img src=//elsewhere.invalid/x onerror=alert(1)>';
+
+/** The cluster and the page that the tests of all tabs share. */
+export interface SharedConsole {
+  demo: DemoConsole;
+  tab: ConsolePage;
+}
+
 export class DemoConsole {
   readonly #dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-console-'));
   readonly #demo: Command;
@@ -102,8 +111,16 @@ export class ConsolePage {
     return within.getByRole('button', { name }).click();
   }
 
-  go(view: 'Live' | 'Operate' | 'Replays'): Promise<void> {
-    return this.page.getByRole('link', { name: view }).click();
+  go(tab: string): Promise<void> {
+    return this.page.getByRole('navigation').getByRole('link', { name: tab }).click();
+  }
+
+  /** Changes the SQL user of the whole page. */
+  async viewAs(user: string): Promise<void> {
+    await this.press('viewing as');
+    const form = this.page.locator('main > .login');
+    await form.getByLabel('user').fill(user);
+    await this.press('Connect', form);
   }
 
   /** Types a statement at the SQL prompt. Returns the element that shows the statement and its result. */

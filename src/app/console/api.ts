@@ -26,8 +26,10 @@ export interface PostRoutes {
   /** Cancels the session's running statement, which fails with 57014. */
   '/console/api/session/cancel': Route<InSession, Done>;
   '/console/api/session/close': Route<InSession, Done>;
-  /** Lists cluster activity with the session's privileges. The session must be idle, so use a dedicated one. */
-  '/console/api/session/activity': Route<InSession, Activity>;
+  /** Computes a report with the session's privileges. The session must be idle, so use a dedicated one. */
+  '/console/api/session/report': Route<InSession & ReportRequest, ReportAnswer<keyof Reports>>;
+  /** Computes the report `overview`. */
+  '/console/api/session/activity': Route<InSession, ReportAnswer<'overview'>>;
   /** Cancels another session's statement, if this session has the privilege to do so. */
   '/console/api/session/cancel-other': Route<InSession & { readonly pid: number }, Done>;
   /** Injects a fault. Returns 403 outside a demo. */
@@ -162,6 +164,24 @@ export type ReplayRequest = { readonly scenario: ScenarioName } | { readonly see
 export type ReplayAnswer =
   { readonly state: 'running' } | { readonly state: 'done'; readonly replay: PackedReplay };
 
+/* ---------- reports ---------- */
+
+/** The reports by name. */
+export interface Reports {
+  readonly overview: Activity;
+}
+
+export interface ReportRequest {
+  readonly name: keyof Reports;
+  /** Selects what the report covers, for reports that offer a choice. */
+  readonly argument?: string | undefined;
+}
+
+export type ReportAnswer<Name extends keyof Reports> = Reports[Name] & {
+  /** Sentences that say what is missing from the report, and why. */
+  readonly problems: readonly string[];
+};
+
 /* ---------- monitoring ---------- */
 
 /**
@@ -203,7 +223,6 @@ export interface Activity {
   readonly ranges: readonly RangeLoad[];
   /** Absent unless the session belongs to a superuser. */
   readonly backups?: readonly BackupJob[] | undefined;
-  readonly problems: readonly string[];
 }
 
 export interface RunningStatement {

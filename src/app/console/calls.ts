@@ -21,7 +21,8 @@ export interface Caller {
 
 export type SessionCall = { readonly session: string } & (
   | { readonly kind: 'query'; readonly sql: string }
-  | { readonly kind: 'wait' | 'cancel' | 'close' | 'activity' }
+  | { readonly kind: 'wait' | 'cancel' | 'close' }
+  | { readonly kind: 'report'; readonly name: string; readonly argument: string | undefined }
   | { readonly kind: 'cancel-other'; readonly pid: number }
 );
 
@@ -84,7 +85,18 @@ export const POSTS: Readonly<Record<keyof PostRoutes, (body: Fields) => Call>> =
   '/console/api/session/wait': (body) => ({ ...inSession(body), kind: 'wait' }),
   '/console/api/session/cancel': (body) => ({ ...inSession(body), kind: 'cancel' }),
   '/console/api/session/close': (body) => ({ ...inSession(body), kind: 'close' }),
-  '/console/api/session/activity': (body) => ({ ...inSession(body), kind: 'activity' }),
+  '/console/api/session/report': (body) => ({
+    ...inSession(body),
+    kind: 'report',
+    name: text(body, 'name'),
+    argument: optional(body, 'argument', text),
+  }),
+  '/console/api/session/activity': (body) => ({
+    ...inSession(body),
+    kind: 'report',
+    name: 'overview',
+    argument: undefined,
+  }),
   '/console/api/session/cancel-other': (body) => ({
     ...inSession(body),
     kind: 'cancel-other',

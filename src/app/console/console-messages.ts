@@ -2,7 +2,7 @@
 import { call } from '../../../cluster/transport/peer-message.ts';
 import type { Reading } from './cluster-metrics.ts';
 import type { NodeReport, RangeSelection } from './cluster-snapshot.ts';
-import type { LedRange } from './prompt/activity.ts';
+import type { LedRange } from './reports/report.ts';
 
 const COMMON = { since: 3, timeoutMs: 1000, route: 'node to all' };
 

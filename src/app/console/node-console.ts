@@ -15,7 +15,7 @@ import { readingOf } from './cluster-metrics.ts';
 import { NodeReporter } from './node-report.ts';
 import { Overview } from './overview.ts';
 import type { RangeSelection, NodeReport } from './cluster-snapshot.ts';
-import type { LedRange } from './prompt/activity.ts';
+import type { LedRange } from './reports/report.ts';
 import type { PromptPorts } from './prompt/prompt-sessions.ts';
 import { PromptSessions } from './prompt/prompt-sessions.ts';
 import { TableNames } from './table-names.ts';
@@ -71,12 +71,14 @@ export class NodeConsole {
     this.#prompt = new PromptSessions({
       self: node.id,
       env: node.env,
-      onlooker,
       verifyPassword: ports.verifyPassword,
       accept: (socket) => node.accept(socket),
       cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
-      notableRanges: () => this.#notableRanges(),
-      backupJobs: () => node.backups?.monitor.jobs(),
+      reports: {
+        inspector: onlooker,
+        notableRanges: () => this.#notableRanges(),
+        backupJobs: () => node.backups?.monitor.jobs(),
+      },
     });
   }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withSample } from '../../../src/app/console/page/operate/contention.ts';
+import { withSample } from '../../../src/app/console/page/activity/contention.ts';
 
 const wait = (row: string, ...waiters: number[]) => ({ table: 't', row, holders: [1], waiters });
 

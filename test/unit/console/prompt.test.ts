@@ -9,7 +9,7 @@ import {
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
-import type { Activity, BackupJob, QueryDone } from '../../../src/app/console/api.ts';
+import type { BackupJob, QueryDone, ReportAnswer } from '../../../src/app/console/api.ts';
 import type { Caller } from '../../../src/app/console/calls.ts';
 import { json } from '../../../src/app/console/calls.ts';
 import { PromptSessions } from '../../../src/app/console/prompt/prompt-sessions.ts';
@@ -95,13 +95,15 @@ beforeAll(async () => {
   const prompt = new PromptSessions({
     self: 1,
     env: { ...sql.login.env, scheduler },
-    onlooker: sql.sessions.inspector(),
     verifyPassword: undefined,
     accept: sql.accept,
     cancel: (id, secret) => sql.login.onCancelRequest(id, secret),
-    notableRanges: () =>
-      Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
-    backupJobs: () => [BACKUP_JOB],
+    reports: {
+      inspector: sql.sessions.inspector(),
+      notableRanges: () =>
+        Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
+      backupJobs: () => [BACKUP_JOB],
+    },
   });
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
@@ -374,7 +376,7 @@ describe('a session', () => {
       ['ann', 'watcher', 'root'].map((user) => open({ user, password: 'x' })),
     );
     const seenBy = async (who: typeof ann) => {
-      const { running, ranges } = (await who!.ask('activity')) as Activity;
+      const { running, ranges } = (await who!.ask('activity')) as ReportAnswer<'overview'>;
       return [running.map(({ query }) => query), ranges[0]?.table, ranges[0]?.from];
     };
     expect(await seenBy(ann)).toEqual([[], 'secret', '']);

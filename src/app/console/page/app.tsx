@@ -2,36 +2,53 @@
  * The console's top-level component: the header and the tabbed views. A hidden view keeps its state but stops polling.
  */
 import type { ComponentType } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { About } from '../api.ts';
+import { ActivityView } from './activity/activity-view.tsx';
+import { BackupsView } from './backups/backups-view.tsx';
+import { DataView } from './data/data-view.tsx';
 import { LiveView } from './live/live-view.tsx';
 import { get } from './net/requests.ts';
 import type { Login } from './net/sql-session.ts';
 import { usePoll } from './net/use-poll.ts';
+import { ViewerSessions } from './net/viewer-sessions.ts';
 import { OperateView } from './operate/operate-view.tsx';
 import { Alarm } from './parts/alarm.tsx';
+import { useLocation } from './parts/location.ts';
+import { LoginForm } from './parts/login-form.tsx';
 import { ThemeChoice } from './parts/theme-choice.tsx';
 import { ReplaysView } from './replay/replays-view.tsx';
+import { StatementsView } from './statements/statements-view.tsx';
+import type { ViewProps } from './view-props.ts';
 
-export interface ViewProps {
-  readonly about: About;
-  readonly isShown: boolean;
-  readonly login: Login;
-  readonly onLogin: (login: Login) => void;
-}
-
-const TABS: readonly { hash: string; title: string; View: ComponentType<ViewProps> }[] = [
-  { hash: '#live', title: 'Live', View: LiveView },
-  { hash: '#operate', title: 'Operate', View: OperateView },
-  { hash: '#replays', title: 'Replays', View: ReplaysView },
+const TABS: readonly { name: string; title: string; View: ComponentType<ViewProps> }[] = [
+  { name: 'health', title: 'Health', View: OperateView },
+  { name: 'data', title: 'Data', View: DataView },
+  { name: 'statements', title: 'Statements', View: StatementsView },
+  { name: 'activity', title: 'Activity', View: ActivityView },
+  { name: 'backups', title: 'Backups', View: BackupsView },
+  { name: 'live', title: 'Live', View: LiveView },
+  { name: 'replays', title: 'Replays', View: ReplaysView },
 ];
+
+/** A demo opens on the Live tab, and a node on the Health tab. `#operate` is another name for the Health tab. */
+function shownTab(asked: string, about: About | undefined): string | undefined {
+  if (TABS.some(({ name }) => name === asked)) return asked;
+  return about && (about.isDemo && asked !== 'operate' ? 'live' : 'health');
+}
 
 export function App() {
   const [about, setAbout] = useState<About>();
   const [login, setLogin] = useState<Login>({});
+  const [isLoggingIn, setIsLoggingIn] = useState(false);
   const failure = usePoll(() => get('/console/api/about'), setAbout, about ? undefined : 1000);
-  const hash = useHash();
-  const shown = TABS.find((tab) => tab.hash === hash) ?? TABS[0];
+  const shown = shownTab(useLocation().tab, about);
+  const sessions = useMemo(() => new ViewerSessions(login), [login]);
+  useEffect(() => () => sessions.close(), [sessions, shown]);
+  const onLogin = (next: Login): void => {
+    setIsLoggingIn(false);
+    setLogin(next);
+  };
   const who = about && (about.node === undefined ? 'demo' : `connected to node ${about.node}`);
   return (
     <>
@@ -40,34 +57,34 @@ export function App() {
           <img src="/console/icon.svg" alt="" width="20" height="20" /> Quorate
         </h1>
         <nav aria-label="Views">
-          {TABS.map((tab) => (
-            <a key={tab.hash} href={tab.hash} aria-current={tab === shown ? 'page' : undefined}>
-              {tab.title}
+          {TABS.map(({ name, title }) => (
+            <a key={name} href={`#${name}`} aria-current={name === shown ? 'page' : undefined}>
+              {title}
             </a>
           ))}
         </nav>
         <span class="faint who">{who}</span>
+        {about && (
+          <button
+            class="user"
+            aria-expanded={isLoggingIn}
+            onClick={() => setIsLoggingIn(!isLoggingIn)}
+          >
+            viewing as {about.user ?? login.user ?? 'quorate'}
+          </button>
+        )}
         <ThemeChoice />
       </header>
       <main>
+        {isLoggingIn && <LoginForm login={login} fixedUser={about?.user} onLogin={onLogin} />}
         <Alarm failure={failure} isOld={false} />
         {about &&
-          TABS.map((tab) => (
-            <div key={tab.hash} hidden={tab !== shown}>
-              <tab.View about={about} isShown={tab === shown} login={login} onLogin={setLogin} />
+          TABS.map(({ name, View }) => (
+            <div key={name} hidden={name !== shown}>
+              <View {...{ about, login, onLogin, sessions }} isShown={name === shown} />
             </div>
           ))}
       </main>
     </>
   );
-}
-
-function useHash(): string {
-  const [hash, setHash] = useState(location.hash);
-  useEffect(() => {
-    const onChange = (): void => setHash(location.hash);
-    addEventListener('hashchange', onChange);
-    return () => removeEventListener('hashchange', onChange);
-  }, []);
-  return hash;
 }

@@ -11,6 +11,7 @@ import type { StreamSocket } from '../../../base/env/sockets.ts';
 import type { QueryDone, SqlProblem } from '../api.ts';
 import type { Caller } from '../calls.ts';
 import { InnerSocket } from './inner-socket.ts';
+import type { ResultLimits } from './query-outcome.ts';
 import { QueryOutcome } from './query-outcome.ts';
 
 export interface ClientPorts {
@@ -77,8 +78,8 @@ export class PromptClient {
   }
 
   /** Runs a query. The connection must be open, and no other query may be running. */
-  query(sql: string): Promise<QueryDone> {
-    return this.#exchange(serialize.query(sql));
+  query(sql: string, limits?: ResultLimits): Promise<QueryDone> {
+    return this.#exchange(serialize.query(sql), limits);
   }
 
   cancel(): void {
@@ -94,10 +95,10 @@ export class PromptClient {
     this.#socket.destroy();
   }
 
-  #exchange(bytes: Buffer): Promise<QueryDone> {
+  #exchange(bytes: Buffer, limits?: ResultLimits): Promise<QueryDone> {
     const beganMs = this.#ports.env.clock.monotonicMs();
     return new Promise((resolve) => {
-      this.#pending = { outcome: new QueryOutcome(), beganMs, resolve };
+      this.#pending = { outcome: new QueryOutcome(limits), beganMs, resolve };
       if (this.#isOpen) this.#socket.send(bytes);
       else this.#onClose();
     });

@@ -10,19 +10,22 @@ import type {
   Done,
   QueryAnswer,
   QueryDone,
+  Reports,
   SessionAnswer,
   SessionRequest,
   SqlProblem,
 } from '../api.ts';
 import type { Caller, SessionCall } from '../calls.ts';
 import { Refusal } from '../calls.ts';
-import type { ActivityPorts } from './activity.ts';
-import { activityOf } from './activity.ts';
+import { REPORTS } from '../reports/all-reports.ts';
+import type { ReportPorts } from '../reports/report.ts';
+import { Viewer } from '../reports/viewer.ts';
 import type { ClientPorts, Login } from './prompt-client.ts';
 import { PromptClient } from './prompt-client.ts';
 import { passwordForms } from '../../../base/saslprep.ts';
 
-export interface PromptPorts extends ClientPorts, ActivityPorts {
+export interface PromptPorts extends ClientPorts {
+  readonly reports: ReportPorts;
   readonly self: number;
   /**
    * Verifies a password. It is required of every local client, even one that the authentication rules trust, because
@@ -109,8 +112,8 @@ export class PromptSessions {
       case 'close':
         this.#close(call.session);
         return { text: 'The session is closed.' } satisfies Done;
-      case 'activity':
-        return this.#exclusively(session, () => activityOf(this.#ports, session.client));
+      case 'report':
+        return this.#exclusively(session, () => this.#report(session, call.name, call.argument));
       case 'cancel-other':
         return this.#exclusively(session, () => cancelOther(session.client, call.pid));
     }
@@ -138,6 +141,19 @@ export class PromptSessions {
         ? 'a password is required'
         : `password authentication failed for user "${user}"`;
     return { severity: 'FATAL', code: '28P01', message, hint: PASSWORD_HINT };
+  }
+
+  async #report({ client }: Session, name: string, argument: string | undefined): Promise<object> {
+    if (!Object.hasOwn(REPORTS, name)) {
+      throw new Refusal(400, `"name" must be one of ${Object.keys(REPORTS).join(', ')}`);
+    }
+    const viewer = new Viewer(client, this.#ports.env);
+    try {
+      const report = await REPORTS[name as keyof Reports](viewer, this.#ports.reports, argument);
+      return { ...report, problems: viewer.problems };
+    } finally {
+      viewer.close();
+    }
   }
 
   #exclusively<T>(session: Session, work: () => Promise<T>): Promise<T> {

@@ -8,8 +8,13 @@ interface Open {
   rowsLeftOut: number;
 }
 
+export interface ResultLimits {
+  readonly rows: number;
+  /** Limit on the total size of rows and column names, in characters. */
+  readonly size: number;
+}
+
 const ROWS_MAX = 1000;
-/** Limit on the total size of rows and column names, in characters. */
 const SIZE_MAX = 1 << 20;
 const RESULTS_MAX = 1000;
 const NOTICES_MAX = 100;
@@ -23,6 +28,11 @@ export class QueryOutcome {
   #error: SqlProblem | undefined;
   #rowCount = 0;
   #size = 0;
+  readonly #limits: ResultLimits;
+
+  constructor(limits: ResultLimits = { rows: ROWS_MAX, size: SIZE_MAX }) {
+    this.#limits = limits;
+  }
 
   onColumns(columns: StatementResult['columns']): void {
     const hasRoom = this.#take(columns.map(({ name }) => name));
@@ -31,7 +41,7 @@ export class QueryOutcome {
 
   onRow(row: readonly (string | null)[]): void {
     if (this.#open === undefined) return;
-    if (++this.#rowCount <= ROWS_MAX && this.#take(row)) this.#open.rows.push(row);
+    if (++this.#rowCount <= this.#limits.rows && this.#take(row)) this.#open.rows.push(row);
     else this.#open.rowsLeftOut++;
   }
 
@@ -58,6 +68,6 @@ export class QueryOutcome {
 
   #take(values: readonly (string | null)[]): boolean {
     for (const value of values) this.#size += VALUE_SIZE + (value?.length ?? 0);
-    return this.#size <= SIZE_MAX;
+    return this.#size <= this.#limits.size;
   }
 }

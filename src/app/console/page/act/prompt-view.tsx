@@ -7,7 +7,7 @@ import { LoginRefusal } from '../net/sql-session.ts';
 import { Panel } from '../parts/panel.tsx';
 import type { Exchange } from './exchange-view.tsx';
 import { ExchangeView } from './exchange-view.tsx';
-import { LoginForm } from './login-form.tsx';
+import { LoginForm } from '../parts/login-form.tsx';
 import { PromptSessions } from './prompt-sessions.ts';
 import { SqlInput } from './sql-input.tsx';
 

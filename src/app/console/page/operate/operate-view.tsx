@@ -6,12 +6,10 @@ import { useState } from 'preact/hooks';
 import type { ClusterMetrics } from '../../api.ts';
 import { PLOTS } from '../../plots.ts';
 import { get } from '../net/requests.ts';
-import type { Login } from '../net/sql-session.ts';
 import { usePoll } from '../net/use-poll.ts';
 import { Alarm } from '../parts/alarm.tsx';
 import { formatMs } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
-import { ActivityView } from './activity-view.tsx';
 import { Pen, PlotView } from './plot-view.tsx';
 
 const EVERY_MS = 1000;
@@ -19,7 +17,7 @@ const EVERY_MS = 1000;
 const SPANS_MS = [30_000, 60_000, 180_000];
 const SPAN_MAX_MS = 600_000;
 
-export function OperateView({ login, isShown }: { login: Login; isShown: boolean }) {
+export function OperateView({ isShown }: { isShown: boolean }) {
   const [readings, setReadings] = useState<readonly ClusterMetrics[]>([]);
   const failure = usePoll(
     () => get('/console/api/figures'),
@@ -75,7 +73,6 @@ export function OperateView({ login, isShown }: { login: Login; isShown: boolean
             ))}
         </div>
       </Panel>
-      <ActivityView login={login} isShown={isShown && failure === undefined} />
     </div>
   );
 }

@@ -1,7 +1,7 @@
 /** Lists the backup jobs and running restores, with the age of each location's newest restorable point. */
 import type { BackupJob } from '../../api.ts';
 import { formatBytes, formatMs } from '../parts/format.ts';
-import { List } from './list-view.tsx';
+import { List } from '../parts/list.tsx';
 
 export function BackupList({ jobs }: { jobs: readonly BackupJob[] }) {
   return (

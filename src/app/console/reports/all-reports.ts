@@ -1,0 +1,8 @@
+/** Lists the reports. `Reports` in api.ts gives their types. */
+import type { Reports } from '../api.ts';
+import { overviewReport } from './overview-report.ts';
+import type { Report } from './report.ts';
+
+export const REPORTS: { readonly [Name in keyof Reports]: Report<Reports[Name]> } = {
+  overview: overviewReport,
+};

@@ -1,0 +1,63 @@
+/**
+ * Runs the SQL of one report in the session of the person who views it, so that their privileges apply. A query that
+ * fails leaves a note for the viewer and does not fail the report.
+ */
+import type { Env, Timer } from '../../../base/env/env.ts';
+import type { PromptClient } from '../prompt/prompt-client.ts';
+import type { ResultLimits } from '../prompt/query-outcome.ts';
+
+/** Values in text format. */
+export type Row = readonly (string | null)[];
+
+/** Time limit for a whole report, because queries hang on a node that is partitioned from the cluster. */
+const REPORT_MAX_MS = 6000;
+const REPORT_LIMITS: ResultLimits = { rows: 50_000, size: 16 << 20 };
+/** Pins the search path, so that no object created by another role runs with the viewer's privileges. */
+export const SAFE_SEARCH_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
+
+export class Viewer {
+  readonly #client: PromptClient;
+  readonly #late = new AbortController();
+  readonly #timer: Timer;
+  /** Sentences that say what is missing from the report, and why. */
+  readonly problems: string[] = [];
+
+  constructor(client: PromptClient, env: Env) {
+    this.#client = client;
+    this.#timer = env.scheduler.after(REPORT_MAX_MS, () => {
+      this.#late.abort();
+      client.cancel();
+    });
+  }
+
+  get isSuperuser(): boolean {
+    return this.#client.isSuperuser;
+  }
+
+  /** Aborts when the report's time is up. */
+  get signal(): AbortSignal {
+    return this.#late.signal;
+  }
+
+  /**
+   * Runs one statement, and returns its rows. If it fails, returns undefined and notes the error under the title
+   * `what`. Calls must not overlap.
+   */
+  async rows(what: string, sql: string): Promise<readonly Row[] | undefined> {
+    const done = this.signal.aborted
+      ? undefined
+      : await this.#client.query(`${SAFE_SEARCH_PATH}; ${sql}`, REPORT_LIMITS);
+    const result = done?.error === undefined ? done?.results.at(-1) : undefined;
+    if (result === undefined) {
+      const reason = this.signal.aborted ? undefined : done?.error?.message;
+      this.problems.push(`${what}: ${reason ?? 'the query timed out'}`);
+    } else if (result.rowsLeftOut > 0) {
+      this.problems.push(`${what}: ${result.rowsLeftOut} more rows are not shown`);
+    }
+    return result?.rows;
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+}
