@@ -56,8 +56,7 @@ interface StepBase {
   /** Human-readable description of the step and its purpose. */
   readonly why: string;
   /**
-   * Set for a merge and for the steps that prepare one. The sizes of these two ranges are verified before the step
-   * runs.
+   * Set for a merge and for the steps that prepare one. The sizes of these ranges are verified before the step runs.
    */
   readonly merging?: readonly RangeView[];
 }
