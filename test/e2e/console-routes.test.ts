@@ -117,7 +117,7 @@ describe('in a demo cluster', () => {
     });
     await at.shows(
       'the table',
-      ({ ranges }) => ranges.map(({ name }) => name).join() === 'system,account',
+      ({ ranges }) => ranges.map(({ name }) => name).join() === 'system and account,account',
     );
   });
 

@@ -5,6 +5,7 @@
 import type { Key } from '../../../src/base/span.ts';
 import { spanContains } from '../../../src/base/span.ts';
 import { run } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { LockParty } from '../../../src/base/kv/lock-queue.ts';
@@ -14,6 +15,8 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import type { NodeDatabases } from '../node/node-databases.ts';
 import { allNodes } from './peer-sessions.ts';
+import type { TableDirectory } from './table-directory.ts';
+import { TableDirectoryReader } from './table-directory.ts';
 import { formatRangeKey } from '../statements/range-statements.ts';
 
 /** A lock that has waiters. `holders` and `waiters` are session process ids. */
@@ -32,9 +35,11 @@ export interface KeyDescription {
 
 export class SqlInspector {
   readonly #databases: NodeDatabases;
+  readonly #directory: TableDirectoryReader;
 
   constructor(databases: NodeDatabases) {
     this.#databases = databases;
+    this.#directory = new TableDirectoryReader(databases.first);
   }
 
   /** Returns the table's name if this node has it cached. */
@@ -42,8 +47,9 @@ export class SqlInspector {
     return this.#databases.byId(id)?.name;
   }
 
-  async readTableName(id: number, signal: AbortSignal): Promise<string | undefined> {
-    return (await this.#descriptor(id, signal))?.name;
+  /** Reads the tables of all databases. `RangeContents` finds those of a range in the result. */
+  tableDirectory(signal: AbortSignal, asOf?: Timestamp): Promise<TableDirectory | undefined> {
+    return this.#directory.read(signal, asOf);
   }
 
   /** Returns the lock waits on all nodes that respond in time. */

@@ -6,7 +6,7 @@ import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, formatKey, keyAfter } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { ROW_END, tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { ROW_END, indexPrefix, tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RangeOverview } from '../../../src/base/kv/cluster-admin.ts';
 import type { LeaderPreferences } from '../../../src/base/kv/leader-preference.ts';
 import {
@@ -14,16 +14,10 @@ import {
   decodePreferences,
   isAt,
 } from '../../../src/base/kv/leader-preference.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import {
-  columnById,
-  indexSpan,
-  keyColumnsOf,
-  codecOf,
-  ordinalsOf,
-} from '../../exec/tables/table-codec.ts';
+import { indexSpan, keyColumnsOf, codecOf, ordinalsOf } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { FormatContext } from '../../types/format-context.ts';
@@ -194,10 +188,21 @@ export function formatRangeKey(
   if (!key.startsWith(codec.prefix)) {
     return key < codec.prefix ? '<before table>' : '<after table>';
   }
-  const columns = keyColumnsOf(table, table.primary);
+  return formatIndexKey(format, key, table, table.primary);
+}
+
+/** Formats the column values in a key of `index`. The key may end after any column. */
+export function formatIndexKey(
+  format: FormatContext,
+  key: Key,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): string {
+  if (index.isInverted === true) return formatKey(key);
+  const columns = keyColumnsOf(table, index);
   const shown: string[] = [];
-  let at = codec.prefix.length;
-  for (const [i, column] of columns.entries()) {
+  let at = indexPrefix(table.id, index.id).length;
+  for (const column of columns) {
     if (at >= key.length) break;
     const out: Datum[] = [null];
     try {
@@ -206,8 +211,7 @@ export function formatRangeKey(
       return formatKey(key);
     }
     const value = out[0] ?? null;
-    const type = columnById(table, table.primary.columns[i]?.columnId ?? 0).type;
-    shown.push(value === null ? 'NULL' : encodeText(type, value, format));
+    shown.push(value === null ? 'NULL' : encodeText(column.type, value, format));
   }
   return `(${shown.join(', ')})`;
 }

@@ -60,8 +60,8 @@ export interface NodeDetail {
 export interface RangeBrief {
   readonly id: number;
   /**
-   * The table in which the range starts, such as `accounts` or `system`. It is of the form `table 104` while the name
-   * is unknown.
+   * What the range holds, such as `system and 12 tables` or `shop.orders and 3 more`. Until the catalog has been read,
+   * it is `system` or of the form `table 104`.
    */
   readonly name: string;
   readonly voters: readonly number[];
@@ -195,7 +195,7 @@ export interface TxnAtReplica extends Omit<TxnDetail, 'ranges'>, Omit<TxnInRange
 export interface ReplicaBrief extends Omit<RangeBrief, 'leader' | 'name'> {
   /** The id of the table that contains the range's start key, or 0 for system keys. */
   readonly table: number;
-  /** The table's name, if the node has it cached. */
+  /** The range's name, if the node has it cached. */
   readonly name?: string | undefined;
   /** The range's start key. It is used only for sorting and is left out of the cluster snapshot. */
   readonly start: string;

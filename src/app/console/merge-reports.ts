@@ -149,7 +149,7 @@ function rangesOf(
     .sort((a, b) => (a.furthest.start < b.furthest.start ? -1 : 1))
     .map(({ furthest, name, leader, term, lastIndex }) => {
       const { id, table, voters, commitIndex, isQuiet } = furthest;
-      name ??= `table ${table}`;
+      name ??= table === 0 ? 'system' : `table ${table}`;
       return { id, name, voters, leader, term, commitIndex, lastIndex, isQuiet };
     });
 }

@@ -18,7 +18,7 @@ import type { RangeSelection, NodeReport } from './cluster-snapshot.ts';
 import type { LedRange } from './reports/report.ts';
 import type { PromptPorts } from './prompt/prompt-sessions.ts';
 import { PromptSessions } from './prompt/prompt-sessions.ts';
-import { TableNames } from './table-names.ts';
+import { RangeNames } from './range-names.ts';
 import type { MakeReplay } from './replay-cache.ts';
 import { ReplayCache } from './replay-cache.ts';
 import { CONSOLE_MESSAGES } from './console-messages.ts';
@@ -43,7 +43,7 @@ const MEASURE_PEERS_MS = 10_000;
 
 export class NodeConsole {
   readonly #ports: ConsolePorts;
-  readonly #names: TableNames;
+  readonly #names: RangeNames;
   readonly #reporter: NodeReporter;
   readonly #overview: Overview;
   readonly #replays: ReplayCache;
@@ -54,8 +54,8 @@ export class NodeConsole {
     const { node, onlooker } = ports;
     this.#ports = ports;
     this.#replays = new ReplayCache(ports.makeReplay, node.env.scheduler);
-    this.#names = new TableNames(onlooker, node.env);
-    this.#reporter = new NodeReporter(node, (table) => this.#names.of(table));
+    this.#names = new RangeNames({ env: node.env, kv: node.kv, inspector: onlooker });
+    this.#reporter = new NodeReporter(node, (range) => this.#names.of(range));
     const { transport } = node;
     transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
     transport.register(CONSOLE_MESSAGES.reading, () => this.reading());
@@ -84,7 +84,7 @@ export class NodeConsole {
 
   part(look: RangeSelection): NodeReport {
     const part = this.#reporter.part(look);
-    if (part.isReady) void this.#names.read();
+    if (part.isReady) void this.#names.refresh();
     return part;
   }
 

@@ -5,6 +5,7 @@
 import type { AttemptId, TxnId } from '../../base/ids.ts';
 import { attemptCounter, attemptTime, rangeId, txnNode } from '../../base/ids.ts';
 import { tableIdOf } from '../../base/kv/keyspace.ts';
+import type { Span } from '../../base/span.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { Command } from '../../../cluster/replica/command.ts';
 import { commandKind, decodeCommand } from '../../../cluster/replica/command.ts';
@@ -40,7 +41,7 @@ const ENTRY_WORDS: Readonly<Record<Command['kind'], string>> = {
 
 export class NodeReporter {
   readonly #node: QuorateNode;
-  readonly #nameOf: (table: number) => string | undefined;
+  readonly #nameOf: (range: Span) => string | undefined;
   readonly #tap: MessageTap;
   /**
    * The committed entries last shown for each range. They are cached so that the log view does not go blank when a
@@ -48,8 +49,8 @@ export class NodeReporter {
    */
   readonly #reportedEntries = new Map<number, readonly EntryDetail[]>();
 
-  /** `nameOf` must not read from the database. It returns a table's name only if it is cached. */
-  constructor(node: QuorateNode, nameOf: (table: number) => string | undefined = () => undefined) {
+  /** `nameOf` must not read from the database. It returns a range's name only if it is cached. */
+  constructor(node: QuorateNode, nameOf: (range: Span) => string | undefined = () => undefined) {
     this.#node = node;
     this.#nameOf = nameOf;
     this.#tap = new MessageTap(node.transport, node.env.clock);
@@ -81,7 +82,7 @@ export class NodeReporter {
     const { rangeId: id, start, replicas: voters } = state.descriptor;
     const { term, commitIndex, lastIndex, isLeader } = raft;
     const table = tableIdOf(start) ?? 0;
-    const name = table === 0 ? 'system' : this.#nameOf(table);
+    const name = this.#nameOf(state.descriptor);
     const isQuiet = quiet !== undefined;
     return { id, start, table, name, voters, term, commitIndex, lastIndex, isLeader, isQuiet };
   }

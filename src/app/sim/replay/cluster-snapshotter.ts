@@ -2,6 +2,8 @@
  * Takes snapshots of a simulated cluster's state, using the same functions as the console. Taking a snapshot does not
  * change the cluster.
  */
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import type { Span } from '../../../base/span.ts';
 import { NO_FAULTS } from '../../console/faults.ts';
 import { mergeReports } from '../../console/merge-reports.ts';
 import { NodeReporter } from '../../console/node-report.ts';
@@ -54,14 +56,17 @@ export class ClusterSnapshotter {
   #reportOf({ id, node, sessions }: Machine, look: RangeSelection): NodeReport | undefined {
     if (node === undefined) return undefined;
     const watch =
-      this.#reporters.get(node) ?? new NodeReporter(node, (table) => this.#nameOf(table, sessions));
+      this.#reporters.get(node) ?? new NodeReporter(node, (range) => this.#nameOf(range, sessions));
     this.#reporters.set(node, watch);
     const part = watch.part(look);
     this.#reports.set(id, part);
     return part;
   }
 
-  #nameOf(table: number, sessions: Machine['sessions']): string | undefined {
+  /** Names a range after the table in which it starts, because reading the catalog would change the run. */
+  #nameOf({ start }: Span, sessions: Machine['sessions']): string | undefined {
+    const table = tableIdOf(start);
+    if (table === undefined) return undefined;
     const name = this.#tableNames.get(table) ?? sessions?.inspector().tableName(table);
     if (name !== undefined) this.#tableNames.set(table, name);
     return name;

@@ -1,0 +1,108 @@
+/**
+ * Reads the tables of all databases at one snapshot, for monitoring tools. A database's descriptors are read again only
+ * after its schema version has changed.
+ */
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { LongWork } from '../../../src/base/long-work.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { run, wait } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { databasesOf } from '../../catalog/roles/databases.ts';
+import type { Database, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
+import { DatabaseKeys, FIRST_KEYS } from '../../catalog/store/catalog-keys.ts';
+import { DecodedDescriptors } from '../../catalog/store/decoded-descriptors.ts';
+import { rowsIn } from '../../catalog/store/txn-catalog.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { SessionTimer } from '../session-env.ts';
+
+export interface DatabaseTables {
+  readonly database: Database;
+  /** In the order of their ids, which is also the order of their keys. */
+  readonly tables: readonly TableDescriptor[];
+}
+
+export interface TableDirectory {
+  readonly ts: Timestamp;
+  readonly roles: RolesDescriptor;
+  /** The same array as in the previous directory, if no schema has changed. */
+  readonly databases: readonly DatabaseTables[];
+}
+
+/** The descriptors are released if no tool has asked for them for this long. */
+const KEPT_MS = 60_000;
+
+class Cache {
+  readonly decoded = new DecodedDescriptors();
+  /** The result of the last read, with the schema version of each database by its OID. */
+  last: { versions: ReadonlyMap<number, string>; directory: TableDirectory } | undefined;
+}
+
+export class TableDirectoryReader {
+  readonly #ports: Pick<SharedState, 'env' | 'kv'>;
+  readonly #work: LongWork;
+  #cache = new Cache();
+  #expiry: SessionTimer | undefined;
+
+  constructor(ports: Pick<SharedState, 'env' | 'kv'>) {
+    this.#ports = ports;
+    this.#work = new LongWork(ports.env);
+  }
+
+  /** Reads at `asOf`, or else at the present. Returns undefined if the catalog is unavailable or `signal` aborts. */
+  async read(signal: AbortSignal, asOf?: Timestamp): Promise<TableDirectory | undefined> {
+    const { kv, env } = this.#ports;
+    this.#expiry?.cancel();
+    this.#expiry = env.scheduler.after(KEPT_MS, () => (this.#cache = new Cache()));
+    const txn = kv.begin({ txnMaxBytes: 1, signal, asOf });
+    try {
+      return await run(this.#directory(txn, this.#cache));
+    } catch (error) {
+      if (error instanceof KvError || signal.aborted) return undefined;
+      throw error;
+    } finally {
+      txn.rollback();
+    }
+  }
+
+  *#directory(txn: KvTxn, cache: Cache): Steps<TableDirectory> {
+    const key = FIRST_KEYS.descriptor(ROLES_ID);
+    const value = yield* wait(txn.get(key, undefined));
+    const stored = value && cache.decoded.of({ key, value }).descriptor;
+    const roles = stored?.kind === 'roles' ? stored : INITIAL_ROLES;
+    const all = databasesOf(roles);
+    const versionKeys = all.map(({ oid }) => new DatabaseKeys(oid).key('version'));
+    const found = yield* wait(txn.getMany(versionKeys, undefined));
+    const versions = new Map(
+      all.map(({ oid }, i) => [oid, Buffer.from(found[i] ?? []).toString('latin1')]),
+    );
+    const { last } = cache;
+    const before = new Map(
+      last?.directory.databases.map((each) => [each.database.oid, each.tables]),
+    );
+    const isCurrent = ({ oid }: Database): boolean => last?.versions.get(oid) === versions.get(oid);
+    const databases: DatabaseTables[] = [];
+    for (const database of all) {
+      const known = isCurrent(database) ? before.get(database.oid) : undefined;
+      databases.push({ database, tables: known ?? (yield* this.#tables(txn, database, cache)) });
+    }
+    const isSame = last?.directory.roles === roles && all.every(isCurrent);
+    const ts = must(txn.snapshotTs);
+    const directory = { ts, roles, databases: isSame ? last.directory.databases : databases };
+    cache.last = { versions, directory };
+    return directory;
+  }
+
+  *#tables(txn: KvTxn, { oid }: Database, { decoded }: Cache): Steps<TableDescriptor[]> {
+    const tables: TableDescriptor[] = [];
+    for (const row of yield* rowsIn(txn, new DatabaseKeys(oid).span('descriptors'))) {
+      yield* this.#work.yieldNow();
+      const { descriptor } = decoded.of(row);
+      if (descriptor.kind === 'table') tables.push(descriptor);
+    }
+    return tables;
+  }
+}
