@@ -45,6 +45,7 @@ import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
 import { readClosed } from '../replica/closed-read.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { DataCondition } from './data-condition.ts';
+import { AppendTimes } from './replication-lag.ts';
 
 export interface GroupPorts {
   readonly env: Env;
@@ -110,6 +111,8 @@ export class RaftGroup {
   #raft: RaftNode;
   #wasLeader = false;
   #leaderTerm = 0;
+  /** Set while this replica is the leader. */
+  appendTimes: AppendTimes | undefined;
   /** Number of appends that were passed to the log and are not durable yet. */
   #persistingCount = 0;
   readonly #toApply = new ApplyQueue();
@@ -327,9 +330,11 @@ export class RaftGroup {
     if (this.data.isInstalling || !this.#raft.hasReady()) return undefined;
     if (this.#toApply.isFull) return undefined;
     if (this.#wasLeader) this.wake();
-    this.#setNow();
+    const nowMs = this.#setNow();
     const ready = this.#raft.ready();
     this.#followRole();
+    const first = ready.entries[0];
+    if (first !== undefined) this.appendTimes?.note(first.index, nowMs, this.#raft);
     this.#send(ready.messages);
     for (const peer of ready.snapshotsFor) this.#startSnapshot(peer);
     for (const read of ready.logReads) this.#readLog(read);
@@ -460,9 +465,11 @@ export class RaftGroup {
     if (isLeader && (!this.#wasLeader || this.#leaderTerm !== term)) {
       this.#wasLeader = true;
       this.#leaderTerm = term;
+      this.appendTimes = new AppendTimes();
       this.#ports.env.log.info({ range: this.rangeId, term }, 'raft: became leader');
       this.replica.onLeader(term);
     } else if (!isLeader && this.#wasLeader) {
+      this.appendTimes = undefined;
       this.#wasLeader = false;
       this.#ports.env.log.info({ range: this.rangeId, term }, 'raft: lost leadership');
       this.replica.onFollower();
@@ -656,8 +663,10 @@ export class RaftGroup {
     return ts;
   }
 
-  #setNow(): void {
-    this.#raft.setNow(this.#ports.env.clock.monotonicMs());
+  #setNow(): number {
+    const nowMs = this.#ports.env.clock.monotonicMs();
+    this.#raft.setNow(nowMs);
+    return nowMs;
   }
 
   #send(messages: readonly Message[]): void {

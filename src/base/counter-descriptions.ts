@@ -111,6 +111,7 @@ export const COUNTER_DESCRIPTIONS = {
     sqlAnswers: 'Responses sent to SQL clients.',
     sqlAnswerMs: 'Total time from receiving a request to sending its response.',
     sqlAnswersSlow: 'Responses that took more than a tenth of a second.',
+    sqlLoginsFailed: 'Connections that were refused with an error before they had a session.',
     sqlFlushes: 'Writes to the sockets of SQL clients.',
     sqlBytesReceived: 'Bytes received from SQL clients.',
     sqlBytesSent: 'Bytes sent to SQL clients.',
@@ -146,6 +147,7 @@ export const COUNTER_DESCRIPTIONS = {
   Storage: {
     memoryTableBytes:
       'Size of the memtables, which hold the changes that are not yet in a checkpoint.',
+    diskUsedBytes: 'Size of the Raft log, the stored rows and the scratch files of this node.',
     deadKeysScanned: 'Deleted keys that scans skipped.',
     protectionsLiveNow: 'Protections that keep old row versions for a backup or a feed.',
     protectionsLostNow:

@@ -78,6 +78,7 @@ export class Counters implements AllDescribed<Counters> {
   sqlAnswers = 0;
   sqlAnswerMs = 0;
   sqlAnswersSlow = 0;
+  sqlLoginsFailed = 0;
   sqlFlushes = 0;
   sqlBytesReceived = 0;
   sqlBytesSent = 0;

@@ -18,6 +18,7 @@
  * back from disk.
  */
 import { must } from '../../src/base/assert.ts';
+import { DurationHistogram } from '../../src/base/duration-histogram.ts';
 import { QuorateError } from '../../src/base/errors.ts';
 import type { RangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -186,6 +187,7 @@ export class RaftLogStore {
   #batchesBefore = 0;
   #failure: unknown;
   #idleWaiters: (() => void)[] = [];
+  readonly syncTimes = new DurationHistogram();
   #stats = { syncs: 0, syncMs: 0, bytes: 0, entries: 0, batches: 0 };
 
   /**
@@ -517,7 +519,9 @@ export class RaftLogStore {
     if (bytes.length === 0 && after === undefined) return;
     const beganMs = this.#clock.monotonicMs();
     await (after === 'end' ? segment.end(bytes) : segment.append(bytes));
-    this.#stats.syncMs += this.#clock.monotonicMs() - beganMs;
+    const tookMs = this.#clock.monotonicMs() - beganMs;
+    this.syncTimes.add(tookMs);
+    this.#stats.syncMs += tookMs;
     this.#stats.syncs++;
     this.#stats.bytes += bytes.length;
     const moves = this.#moves;

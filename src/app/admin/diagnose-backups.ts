@@ -1,15 +1,16 @@
 /** Describes a cluster's backups for `quorate doctor` and the console, from the status reports of its nodes. */
+import type { Condition, Finding } from './findings.ts';
+import { THRESHOLDS, formatDuration } from './findings.ts';
 import type { BackupStatus, NodeStatus } from './status.ts';
 
-/** A continuous backup writes every ten seconds, and its job takes about as long to move to another node. */
-const CONTINUOUS_AGE_MAX_MS = 60_000;
 const WHERE_TO_LOOK = 'run "quorate backup jobs" to see';
 
 /** Returns the problems that need an operator. */
-export function backupFindings(nodes: readonly NodeStatus[]): readonly string[] {
-  return (backupsOf(nodes) ?? []).flatMap((job) => {
-    const problem = problemOf(job);
-    return problem === undefined ? [] : [`the backup to ${job.location} ${problem}`];
+export function backupFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
+  return (backupsOf(nodes) ?? []).flatMap((job): Finding[] => {
+    const [id, problem] = problemOf(job) ?? [];
+    if (id === undefined) return [];
+    return [{ id, severity: 'warning', text: `the backup to ${job.location} ${problem}` }];
   });
 }
 
@@ -20,17 +21,30 @@ export function backupNotes(nodes: readonly NodeStatus[]): readonly string[] {
   return (jobs ?? []).map(({ location, restorableAgeMs: ageMs }) =>
     ageMs === undefined
       ? `${location} has no restorable point yet`
-      : `the newest restorable point in ${location} is ${formatAge(ageMs)} old`,
+      : `the newest restorable point in ${location} is ${formatDuration(ageMs)} old`,
   );
 }
 
-function problemOf({ kind, state, restorableAgeMs: ageMs = 0 }: BackupStatus): string | undefined {
+function problemOf(job: BackupStatus): readonly [Condition, string] | undefined {
+  const { kind, state, restorableAgeMs = 0, feedLagMs = 0 } = job;
   if (state === 'failed') {
-    return `has failed: ${WHERE_TO_LOOK} the error, and then start it again or cancel it`;
+    const remedy = `${WHERE_TO_LOOK} the error, and then start it again or cancel it`;
+    return ['backup-failing', `has failed: ${remedy}`];
   }
-  if (state === 'retrying') return `is retrying after an error: ${WHERE_TO_LOOK} the error`;
-  if (kind !== 'continuous' || ageMs <= CONTINUOUS_AGE_MAX_MS) return undefined;
-  return `is ${formatAge(ageMs)} behind: ${WHERE_TO_LOOK} its state, and check the store and that all ranges are available`;
+  if (state === 'retrying') {
+    return ['backup-failing', `is retrying after an error: ${WHERE_TO_LOOK} the error`];
+  }
+  // The feed of an incremental backup starts at the previous backup, so it is always behind.
+  if (kind !== 'continuous') return undefined;
+  const remedy = `${WHERE_TO_LOOK} its state, and check the store and that all ranges are available`;
+  if (restorableAgeMs > THRESHOLDS.backupLagMs) {
+    return ['backup-behind', `is ${formatDuration(restorableAgeMs)} behind: ${remedy}`];
+  }
+  if (feedLagMs <= THRESHOLDS.backupLagMs) return undefined;
+  return [
+    'feed-behind',
+    `has a change feed that is ${formatDuration(feedLagMs)} behind: ${remedy}`,
+  ];
 }
 
 /**
@@ -46,10 +60,4 @@ function backupsOf(nodes: readonly NodeStatus[]): readonly BackupStatus[] | unde
     if (known === undefined || ageOf(job) < ageOf(known)) newest.set(job.location, job);
   }
   return [...newest.values()];
-}
-
-function formatAge(ms: number): string {
-  const seconds = Math.round(ms / 1000);
-  if (seconds < 120) return `${seconds} s`;
-  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3600).toFixed(1)} h`;
 }

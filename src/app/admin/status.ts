@@ -1,4 +1,6 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
+import type { ErrorCounts } from '../../base/error-classes.ts';
+
 export interface RangeStatus {
   readonly rangeId: number;
   readonly generation: number;
@@ -60,6 +62,44 @@ export interface NodeStatus {
   readonly backups?: readonly BackupStatus[] | undefined;
   /** Counters since the process started. The manual describes each one. */
   readonly counters: Readonly<Record<string, number>>;
+  /** The counts in each bucket of `BUCKET_BOUNDS_MS` since the process started. Absent in version 3 and older. */
+  readonly histograms?: {
+    readonly responses: readonly number[];
+    readonly syncs: readonly number[];
+  };
+  /** The errors sent to SQL clients since the process started. Absent in version 3 and older. */
+  readonly errors?: ErrorCounts;
+  /** The lag of each node's replicas in the ranges that this node leads. Absent in version 3 and older. */
+  readonly replicationLag?: readonly ReplicationLag[];
+  /** A summary of the node's metrics history. Absent in version 3 and older. */
+  readonly recent?: RecentStatus;
+}
+
+export interface ReplicationLag {
+  readonly nodeId: number;
+  /** Committed entries that are not in the node's durable log. */
+  readonly entries: number;
+  /** The age of the oldest of these entries. */
+  readonly ms: number;
+}
+
+/** A value is absent if the node has too few measurements for it. */
+export interface RecentStatus {
+  /** The histogram of response times in the last minute. */
+  readonly responseTimes: readonly number[];
+  /** The responses and errors sent to SQL clients in the last 15 minutes. */
+  readonly responses: number;
+  readonly errors: ErrorCounts;
+  /** Rates in the last 15 seconds. */
+  readonly statementsPerSecond?: number | undefined;
+  readonly cpuCores?: number | undefined;
+  /** The median time of the latest syncs of the Raft log, and of those in the last day. */
+  readonly syncMs?: number | undefined;
+  readonly usualSyncMs?: number | undefined;
+  /** The typical event loop delay in the last minute. */
+  readonly loopDelayMs?: number | undefined;
+  /** When the disk will be full, if it keeps filling as in the last hour. */
+  readonly diskFullInMs?: number | undefined;
 }
 
 /** A backup job, without its error, which only superusers may see. */
@@ -122,6 +162,16 @@ export interface ProcessUsage {
   readonly externalBytes: number;
   readonly disk: DiskSpace;
   readonly counters: Readonly<Record<string, number>>;
+}
+
+export interface QueriedNode {
+  /** The node's HTTP address, such as `10.0.0.1:7480`, or another name for it. */
+  readonly address: string;
+  /** The node's id, if it is known without a status. */
+  readonly nodeId?: number | undefined;
+  readonly status?: NodeStatus;
+  /** The reason why there is no status, such as `does not answer`. */
+  readonly problem?: string;
 }
 
 /** The problem that is reported for a node whose HTTP port gives no response. */

@@ -36,15 +36,11 @@ const SNAPSHOT_CACHE_MS_PER_RANGE = 1;
 const METRICS_CACHE_MS = 1500;
 const METRICS_CACHE_MS_PER_RANGE = 4;
 const CACHE_ENTRIES_MAX = 16;
-/** Warnings are based on roughly this window of recent activity. */
-const WARNING_WINDOW_MS = 20_000;
 
 export class Overview {
   readonly #ports: OverviewPorts;
   readonly #cache = new Map<string, CacheEntry>();
   #lastReports: readonly NodeReport[] = [];
-  /** Recent readings, oldest first. */
-  #readings: readonly { readonly atMs: number; readonly all: readonly Reading[] }[] = [];
 
   constructor(ports: OverviewPorts) {
     this.#ports = ports;
@@ -74,16 +70,9 @@ export class Overview {
       const answers = await Promise.all(ids.map((node) => readingOf(node)));
       const all = answers.flatMap((reading) => reading ?? []);
       const atMs = Math.round(clock.monotonicMs());
-      const before = this.#readings.filter((each) => atMs - each.atMs < WARNING_WINDOW_MS);
-      this.#readings = [...before, { atMs, all }];
       const ranges = Math.max(0, ...all.map(({ metrics }) => metrics.quorate_ranges ?? 0));
       return {
-        value: clusterMetricsOf({
-          atMs,
-          members: ids,
-          readings: all,
-          before: before[0]?.all ?? [],
-        }),
+        value: clusterMetricsOf({ atMs, members: ids, readings: all }),
         keepMs: Math.max(METRICS_CACHE_MS, ranges * METRICS_CACHE_MS_PER_RANGE),
       };
     });

@@ -1,17 +1,19 @@
 /**
  * Renders a node's status in the Prometheus text format, for `GET /metrics`. Metric names are derived from the counter
  * names by Prometheus conventions: base units, the unit as a suffix, and `_total` for counters. Labels identify only
- * nodes, the cluster and backup jobs, which bounds the number of series.
+ * nodes, the cluster, backup jobs, buckets and error classes, which bounds the number of series.
  */
-import type { BackupStatus, NodeStatus, PeerStatus } from '../admin/status.ts';
+import type { BackupStatus, NodeStatus, PeerStatus, ReplicationLag } from '../admin/status.ts';
 import { descriptionOf } from '../../base/counter-descriptions.ts';
+import { BUCKET_BOUNDS_MS } from '../../base/duration-histogram.ts';
+import { ERROR_CLASS_NAMES } from '../../base/error-classes.ts';
 
 type Labels = Readonly<Record<string, string | number>>;
 type Sample = readonly [labels: Labels, value: number];
 
 interface Metric {
   readonly name: string;
-  readonly type: 'gauge' | 'counter';
+  readonly type: 'gauge' | 'counter' | 'histogram';
 }
 
 type Gauge = readonly [name: string, help: string, read: (status: NodeStatus) => number | Sample[]];
@@ -52,6 +54,16 @@ export const STATUS_GAUGES: readonly Gauge[] = [
     'quorate_peer_clock_ahead_seconds',
     'How far the wall clock of the peer in the label "node" is ahead of the local one.',
     perPeer(({ clockAheadMs }) => secondsOf(clockAheadMs)),
+  ],
+  [
+    'quorate_replication_lag_seconds',
+    'Age of the oldest committed entry that the node in the label "node" has not stored, in the ranges that this node leads.',
+    perReplica(({ ms }) => ms / 1000),
+  ],
+  [
+    'quorate_replication_lag_entries',
+    'Committed entries that the node in the label "node" has not stored, in the ranges that this node leads.',
+    perReplica(({ entries }) => entries),
   ],
   [
     'quorate_disk_free_bytes',
@@ -105,11 +117,32 @@ export const STATUS_GAUGES: readonly Gauge[] = [
 /** Status counters that can decrease, and so are exported as gauges. */
 const GAUGES: readonly string[] = [
   'memoryTableBytes',
+  'diskUsedBytes',
   'certificatesLeftMs',
   'protectionAgeMs',
   'protectionLeftMs',
   'repairsLastDay',
 ];
+
+export const ERRORS_METRIC = {
+  name: 'quorate_sql_errors_total',
+  help: 'Errors sent to SQL clients, including failed logins. The label "class" is a SQLSTATE or its class.',
+};
+
+export const HISTOGRAMS = [
+  {
+    name: 'quorate_sql_response_duration_seconds',
+    help: 'Time from receiving a request of a SQL client to sending its response.',
+    field: 'responses',
+    sum: 'sqlAnswerMs',
+  },
+  {
+    name: 'quorate_log_sync_duration_seconds',
+    help: 'Time of a durable write to the Raft log.',
+    field: 'syncs',
+    sum: 'logSyncMs',
+  },
+] as const;
 
 export function metricsOf(status: NodeStatus): string {
   const gauges = STATUS_GAUGES.map(([name, help, read]) =>
@@ -120,7 +153,29 @@ export function metricsOf(status: NodeStatus): string {
     const help = descriptionOf(name) ?? `The counter ${name}.`;
     return metricFamily(metricOf(name), help, /Ms(Max)?$/.test(name) ? value / 1000 : value);
   });
-  return [...gauges, ...counters].join('');
+  return [...gauges, ...counters, errorFamily(status), ...histogramFamilies(status)].join('');
+}
+
+/** Lists the classes without errors too, because Prometheus sees no increase in the first sample of a series. */
+function errorFamily({ errors }: NodeStatus): string {
+  if (errors === undefined) return '';
+  const samples = ERROR_CLASS_NAMES.map((name): Sample => [{ class: name }, errors[name] ?? 0]);
+  return metricFamily({ name: ERRORS_METRIC.name, type: 'counter' }, ERRORS_METRIC.help, samples);
+}
+
+function histogramFamilies({ histograms, counters }: NodeStatus): string[] {
+  if (histograms === undefined) return [];
+  return HISTOGRAMS.map(({ name, help, field, sum }) => {
+    let total = 0;
+    const buckets = histograms[field].map((count, i) => {
+      const boundMs = BUCKET_BOUNDS_MS[i];
+      const le = boundMs === undefined ? '+Inf' : Number((boundMs / 1000).toPrecision(6));
+      total += count;
+      return `${name}_bucket${textOf({ le })} ${total}\n`;
+    });
+    const totals = `${name}_sum ${(counters[sum] ?? 0) / 1000}\n${name}_count ${total}\n`;
+    return headerOf({ name, type: 'histogram' }, help) + buckets.join('') + totals;
+  });
 }
 
 /** Returns the Prometheus name and type of a status counter. */
@@ -135,6 +190,11 @@ function perPeer(read: (peer: PeerStatus) => number | undefined): (status: NodeS
       const value = read(peer);
       return value === undefined ? [] : [[{ node: peer.nodeId }, value] as const];
     });
+}
+
+function perReplica(read: (lag: ReplicationLag) => number): (status: NodeStatus) => Sample[] {
+  return ({ replicationLag = [] }) =>
+    replicationLag.map((lag) => [{ node: lag.nodeId }, read(lag)]);
 }
 
 function perBackup(
@@ -168,7 +228,11 @@ function metricFamily(
   const samples = typeof of === 'number' ? [[{}, of] as const] : of;
   if (samples.length === 0) return '';
   const lines = samples.map(([labels, value]) => `${name}${textOf(labels)} ${value}\n`);
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
+  return headerOf({ name, type }, help) + lines.join('');
+}
+
+function headerOf({ name, type }: Metric, help: string): string {
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
 }
 
 function textOf(labels: Labels): string {

@@ -7,8 +7,10 @@ import type {
   PeerStatus,
   ProcessUsage,
   RangeStatus,
+  ReplicationLag,
 } from '../admin/status.ts';
 import type { MonitoredJob } from '../backup/job-monitor.ts';
+import type { ClientStatistics } from '../pgwire/client-statistics.ts';
 import type { DescribedCounters } from '../../base/counter-descriptions.ts';
 import { nodeId } from '../../base/ids.ts';
 import { formatKey } from '../../base/span.ts';
@@ -36,6 +38,7 @@ export interface NodeParts {
   readonly waitsFor: string | undefined;
   readonly sqlPort: number;
   readonly clientCount: number;
+  readonly clients: ClientStatistics;
   readonly usage: ProcessUsage;
   readonly network: NetworkStatus;
   readonly env: Env;
@@ -79,7 +82,30 @@ export function statusOf(node: NodeParts): NodeStatus {
     ranges: [...node.store.groups()].map((group, i) => rangeStatus(group, node.explained[i]?.why)),
     backups: node.backups?.filter(({ kind }) => kind !== 'restore').map(backupStatus),
     counters: countersOf(node),
+    histograms: {
+      responses: [...node.clients.responseTimes.counts],
+      syncs: [...node.log.syncTimes.counts],
+    },
+    errors: { ...node.clients.errorCounts },
+    replicationLag: replicationLagOf(node),
   };
+}
+
+function replicationLagOf({ config, store, env }: NodeParts): ReplicationLag[] {
+  const nowMs = env.clock.monotonicMs();
+  const totals = new Map<number, ReplicationLag>();
+  for (const { raft, appendTimes } of store.groups()) {
+    if (!raft.isLeader || appendTimes === undefined) continue;
+    for (const lag of appendTimes.lagsOf(raft, nodeId(config.nodeId), nowMs)) {
+      const { entries = 0, ms = 0 } = totals.get(lag.nodeId) ?? {};
+      totals.set(lag.nodeId, {
+        nodeId: lag.nodeId,
+        entries: entries + lag.entries,
+        ms: Math.max(ms, Math.round(lag.ms)),
+      });
+    }
+  }
+  return [...totals.values()];
 }
 
 function peerStatus(

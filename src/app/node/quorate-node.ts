@@ -23,6 +23,7 @@ import { BackupService } from '../backup/backup-service.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
+import type { RecentError } from '../pgwire/client-statistics.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';
 import { SqlServer } from '../pgwire/server.ts';
@@ -630,6 +631,10 @@ export class QuorateNode {
     return this.#sql.login;
   }
 
+  recentErrors(): readonly RecentError[] {
+    return this.#sql.statistics.recentErrors();
+  }
+
   /** Accepts a SQL connection that did not arrive through the SQL port. */
   accept(socket: StreamSocket): void {
     this.#sql.accept(socket);
@@ -719,6 +724,7 @@ export class QuorateNode {
       waitsFor: this.waitsFor,
       sqlPort: this.#sql.port,
       clientCount: this.#sql.connectionCount,
+      clients: this.#sql.statistics,
       usage: usage(),
       network: networkStatus?.() ?? { warnings: [], certificatesExpireMs: undefined },
       env: this.#env,

@@ -22,7 +22,9 @@ import type { StreamSocket } from '../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session, SessionFactory } from '../../../sql/session/session-api.ts';
 import { UTF8, textEncoding } from '../../../sql/types/text/encoding.ts';
+import type { ErrorFields } from './backend-encoder.ts';
 import { BackendEncoder } from './backend-encoder.ts';
+import type { ClientStatistics } from './client-statistics.ts';
 import { errorFieldsOf } from './error-response.ts';
 import { ExtendedProtocol } from './extended-protocol.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';
@@ -45,7 +47,6 @@ const SYNC_TYPE = 0x53;
  */
 const WRITE_TIMEOUT_MS = 3_600_000;
 const WRITE_TIMEOUT_UNIT_BYTES = 1024 * 1024;
-const SLOW_ANSWER_MS = 100;
 const TIMER_MAX_MS = 2 ** 31 - 1;
 /**
  * Message types after which the server has sent ReadyForQuery. They include the last message of a login: the startup
@@ -58,6 +59,7 @@ export interface ConnectionHost {
   readonly sessions: SessionFactory;
   readonly log: Logger;
   readonly counters: Counters;
+  readonly statistics: ClientStatistics;
   readonly processId: number;
   readonly secret: Uint8Array;
   /** Schedules a call of the connection's `flush` for the end of the event-loop iteration. */
@@ -148,9 +150,7 @@ export class Connection {
   terminate(error: SqlError): void {
     if (this.#isClosed) return;
     if (this.#session === undefined) this.#login.onRefused(error.message);
-    this.#encoder.abandon();
-    this.#encoder.report('E', { ...errorFieldsOf(error, this.#host.log), severity: 'FATAL' });
-    this.#flushAndClose();
+    this.#sendError({ ...errorFieldsOf(error, this.#host.log), severity: 'FATAL' });
   }
 
   /**
@@ -470,8 +470,14 @@ export class Connection {
   }
 
   #report(error: unknown): void {
+    this.#sendError(errorFieldsOf(error, this.#host.log));
+  }
+
+  #sendError(fields: ErrorFields): void {
+    const isLogin = this.#session === undefined;
+    if (!this.#isClosed)
+      this.#host.statistics.countError(fields.sqlState, this.#login.names, isLogin);
     this.#encoder.abandon();
-    const fields = errorFieldsOf(error, this.#host.log);
     this.#encoder.report('E', fields);
     if (fields.severity === 'FATAL') this.#flushAndClose();
   }
@@ -490,12 +496,9 @@ export class Connection {
   }
 
   #countAnswer(): void {
-    const { counters, login } = this.#host;
-    const ms = login.env.clock.monotonicMs() - this.#requestStartMs;
+    const { statistics, login } = this.#host;
+    statistics.countResponse(login.env.clock.monotonicMs() - this.#requestStartMs);
     this.#requestStartMs = NaN;
-    counters.sqlAnswers++;
-    counters.sqlAnswerMs += ms;
-    if (ms > SLOW_ANSWER_MS) counters.sqlAnswersSlow++;
   }
 
   #waitForClient(): void {

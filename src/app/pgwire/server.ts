@@ -12,6 +12,7 @@ import type { Env } from '../../base/env/env.ts';
 import type { ListenAddress, Listener, Sockets, StreamSocket } from '../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { SessionFactory } from '../../../sql/session/session-api.ts';
+import { ClientStatistics } from './client-statistics.ts';
 import { Connection } from './connection.ts';
 import type { AccessRules } from './login/access-rules.ts';
 import type { LoginHost } from './login/client-login.ts';
@@ -57,6 +58,7 @@ export class SqlServer {
   #rules: AccessRules;
   /** The login state, shared with clients that authenticate over HTTP. */
   readonly login: LoginHost;
+  readonly statistics: ClientStatistics;
   readonly #listeners: Listener[] = [];
   #isClosing = false;
   #sockets: Sockets | undefined;
@@ -66,6 +68,7 @@ export class SqlServer {
     this.#sessions = sessions;
     this.#options = options;
     this.#rules = options.rules ?? BUILT_IN_RULES;
+    this.statistics = new ClientStatistics(env);
     this.login = {
       env,
       sessions,
@@ -161,6 +164,7 @@ export class SqlServer {
       sessions: this.#sessions,
       log: this.#env.log,
       counters: this.#env.counters,
+      statistics: this.statistics,
       processId,
       secret,
       flushLater: (answering) => this.#flushLater(answering),

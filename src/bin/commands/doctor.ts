@@ -27,13 +27,15 @@ export async function runDoctor(flags: HttpFlags): Promise<number> {
   await sleep(MEASURE_MS);
   const answers = await ask();
   const ready = addresses.find((_, i) => answers[i]?.status?.isReady === true);
+  const found = diagnose(answers).findings;
   const findings = [
-    ...diagnose(answers),
+    ...found.flatMap(({ severity, text }) => (severity === 'notice' ? [] : text)),
     ...(ready === undefined ? [] : await catalogFindings(ready)),
   ];
   for (const finding of findings) process.stdout.write(`- ${finding}\n`);
   if (findings.length === 0) process.stdout.write('no problems found\n');
-  for (const note of backupNotes(answers.flatMap(({ status }) => status ?? []))) {
+  const notices = found.flatMap(({ severity, text }) => (severity === 'notice' ? text : []));
+  for (const note of [...notices, ...backupNotes(answers.flatMap(({ status }) => status ?? []))]) {
     process.stdout.write(`note: ${note}\n`);
   }
   return findings.length === 0 ? 0 : 1;

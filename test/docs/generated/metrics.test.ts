@@ -1,7 +1,14 @@
 /** Generates docs/reference/metrics.md. */
 import { it } from 'vitest';
 import { COUNTER_DESCRIPTIONS } from '../../../src/base/counter-descriptions.ts';
-import { STATUS_GAUGES, metricOf } from '../../../src/app/node/metrics.ts';
+import { BUCKET_BOUNDS_MS } from '../../../src/base/duration-histogram.ts';
+import { ERROR_CLASSES, ERROR_CLASS_NAMES } from '../../../src/base/error-classes.ts';
+import {
+  ERRORS_METRIC,
+  HISTOGRAMS,
+  STATUS_GAUGES,
+  metricOf,
+} from '../../../src/app/node/metrics.ts';
 import { codeBlock, expectPage, list, prose, table } from './page.ts';
 
 /** The text that follows a topic's table. */
@@ -59,6 +66,21 @@ it('docs/reference/metrics.md is up to date', async () => {
       table(
         ['in `/metrics`', 'description'],
         STATUS_GAUGES.map(([name, help]) => [`\`${name}\``, help]),
+      ),
+      '## Histograms',
+      table(
+        ['in `/status`', 'in `/metrics`', 'description'],
+        HISTOGRAMS.map(({ name, field, help }) => [`\`histograms.${field}\``, `\`${name}\``, help]),
+      ),
+      prose(`\`/status\` lists the count in each bucket. The upper bounds are ${BUCKET_BOUNDS_MS.join(', ')} ms, and a
+        last bucket takes longer times. Add the buckets of all nodes to compute a percentile for the cluster.`),
+      '## Errors',
+      prose(`\`${ERRORS_METRIC.name}\` counts the errors sent to SQL clients, including failed logins. \`/status\` has
+        the same counts under \`errors\`. An error counts once: under its [SQLSTATE](error-codes.md) if that is listed
+        here, and otherwise under its first two characters.`),
+      table(
+        ['label `class`', 'meaning'],
+        ERROR_CLASS_NAMES.toSorted().map((name) => [`\`${name}\``, ERROR_CLASSES[name]]),
       ),
       ...counterSections(),
     ],

@@ -2,7 +2,12 @@
 import { expect, it } from 'vitest';
 import { backupNotes } from '../../../src/app/admin/diagnose-backups.ts';
 import { diagnose } from '../../../src/app/admin/diagnose.ts';
-import type { BackupStatus, NodeStatus, PeerStatus } from '../../../src/app/admin/status.ts';
+import type {
+  BackupStatus,
+  NodeStatus,
+  PeerStatus,
+  QueriedNode,
+} from '../../../src/app/admin/status.ts';
 
 const HOSTS = ['a', 'b', 'c'];
 
@@ -19,14 +24,24 @@ function node(nodeId: number, changes: Partial<NodeStatus> = {}): NodeStatus {
     warnings: [],
     ranges: [],
     counters,
+    disk: { freeBytes: 2 ** 39, sizeBytes: 2 ** 40 },
+    memory: { budgetBytes: 2 ** 31 },
   };
   return { ...status, ...changes } as unknown as NodeStatus;
 }
 
+function textsOf(asked: readonly QueriedNode[]): readonly string[] {
+  return diagnose(asked).findings.map(({ text }) => text);
+}
+
 /** Diagnoses three nodes. `changes` modifies the status of the second, and undefined means that it does not respond. */
 function findings(changes: Partial<NodeStatus> | undefined): readonly string[] {
-  const nodes = [node(1), changes && node(2, changes), node(3)];
-  return diagnose(
+  const seeing = (id: number): NodeStatus => {
+    const peers = node(id).peers.map((peer) => ({ ...peer, isUp: peer.nodeId !== 2 || !!changes }));
+    return node(id, { peers });
+  };
+  const nodes = [seeing(1), changes && node(2, changes), seeing(3)];
+  return textsOf(
     nodes.map((status, i) => ({ address: `${HOSTS[i]}:7480`, ...(status && { status }) })),
   );
 }
@@ -53,8 +68,8 @@ it.each([
     ['2 of 3 nodes are ready', 'node 2: it is being rebuilt'],
   ],
   [
-    { counters: { logSyncs: 1000, logSyncMs: 23_000 } },
-    ['node 2: syncing the Raft log takes 23 ms'],
+    { counters: { logSyncs: 1000, logSyncMs: 33_000 } },
+    ['node 2: its disk is slow: syncing the Raft log takes 33 ms'],
   ],
   [
     { counters: { loopSamples: 1000, loopLateMs: 80_000 } },
@@ -83,7 +98,7 @@ it('names a host whose loss would cost the cluster its majority', () => {
     const peers = status.peers.map((peer) => ({ ...peer, host: 'a' }));
     return { address: 'a:1', status: { ...status, host: 'a', peers } };
   });
-  expect(diagnose(nodes)).toEqual([expect.stringContaining('3 of 3 nodes are on a')]);
+  expect(textsOf(nodes)).toEqual([expect.stringContaining('3 of 3 nodes are on a')]);
 });
 
 it("computes the majority from a range's replicas, not from all nodes", () => {
@@ -93,8 +108,10 @@ it("computes the majority from a range's replicas, not from all nodes", () => {
   ].map((voters, rangeId) => ({ rangeId, voters, isLeader: true }));
   const peers = [2, 3, 4, 5].map((nodeId) => ({ nodeId, host: `h${nodeId}`, isUp: nodeId < 4 }));
   const statuses = [node(1, { ranges, peers } as unknown as NodeStatus), node(2), node(3)];
-  expect(diagnose(statuses.map((status) => ({ address: '', status })))).toEqual([
+  expect(textsOf(statuses.map((status) => ({ address: '', status })))).toEqual([
     expect.stringMatching(/one range \(1, 4, 5\), 1 of 3 nodes are ready, .*quorate recover/),
+    expect.stringContaining('node 4 is not responding'),
+    expect.stringContaining('node 5 is not responding'),
   ]);
 });
 
@@ -104,7 +121,7 @@ it('advises adding a node to a cluster of two in which both are ready', () => {
     const peers = status.peers.filter(({ nodeId }) => nodeId !== 3);
     return { address: '', status: { ...status, peers } };
   });
-  expect(diagnose(answers)).toContainEqual(expect.stringMatching(/^2 of 2 nodes .*: add nodes/));
+  expect(textsOf(answers)).toContainEqual(expect.stringMatching(/^2 of 2 nodes .*: add nodes/));
 });
 
 function backups(changes: Partial<BackupStatus>): Partial<NodeStatus> {

@@ -26,6 +26,7 @@ import type { DescribedCounters } from '../../../base/counter-descriptions.ts';
 import { Counters } from '../../../base/counters.ts';
 import { DiskError } from '../../../base/env/disk.ts';
 import type { Logger } from '../../../base/env/env.ts';
+import { watchSize } from '../../../base/env/node/disk/directory-size.ts';
 import { driveCacheFlush } from '../../../base/env/node/disk/directory-sync.ts';
 import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
@@ -310,6 +311,7 @@ async function openNode(
     afterSync: driveCacheFlush(stateDir),
   });
   const usage = watchProcess(dir);
+  const dataSize = watchSize(['raft', 'state', 'scratch'].map((name) => path.join(dir, name)));
   const tcp = new TcpNetwork(network, log);
   const disk = new NodeDisk(path.join(dir, 'raft'));
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
@@ -327,8 +329,8 @@ async function openNode(
     backup: new NodeBackupPorts({ ...config.settings, backupDir }, dir),
     usage: () => {
       const used = usage();
-      const repairs = { repairsLastDay: repair.countToday } satisfies DescribedCounters;
-      return { ...used, counters: { ...used.counters, ...repairs } };
+      const more = { repairsLastDay: repair.countToday, diskUsedBytes: dataSize() };
+      return { ...used, counters: { ...used.counters, ...(more satisfies DescribedCounters) } };
     },
     networkStatus: () => networkStatusOf(surroundings),
     makeSessions: (kv, isReady, backups) =>

@@ -21,6 +21,7 @@ import type {
   SessionFactory,
 } from '../../../../sql/session/session-api.ts';
 import type { BackendEncoder } from '../backend-encoder.ts';
+import type { ClientNames } from '../client-statistics.ts';
 import type { FrontendDecoder, SaslReader, StartupMessage } from '../frontend-decoder.ts';
 import { ProtocolError } from '../frontend-decoder.ts';
 import type { AccessRule, AccessRules, Caller } from './access-rules.ts';
@@ -98,10 +99,15 @@ export class ClientLogin {
   /** The likely reason to log if the client disconnects now, since clients give no reason themselves. */
   #disconnectReason: string | undefined;
   #user: string | undefined;
+  #database = '';
   #isLogged = false;
 
   constructor(ports: LoginPorts) {
     this.#ports = ports;
+  }
+
+  get names(): ClientNames {
+    return { user: this.#user ?? '', database: this.#database };
   }
 
   /** Handles the next message. Returns false if it is not complete yet. Any error thrown here closes the connection. */
@@ -209,6 +215,7 @@ export class ClientLogin {
     }
     refuseReplication(parameters.get('replication'));
     const database = parameters.get('database') || user;
+    this.#database = database;
     const applicant = await host.sessions.applicant(user);
     const rules = host.rules();
     const caller: Caller = {

@@ -1,0 +1,100 @@
+/** Diagnoses the disk, memory, CPU and connections of each node. */
+import { takesReplicas } from '../../../cluster/placement/disk-space.ts';
+import { medianOf } from '../../base/median.ts';
+import type { Finding } from './findings.ts';
+import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
+import type { NodeStatus } from './status.ts';
+
+/** An average over fewer samples says too little about the disk or the CPU. */
+const SAMPLES_MIN = 100;
+
+export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
+  return [
+    ...nodes.flatMap((node) => slowDiskFindings(node, nodes)),
+    ...nodes.flatMap(diskSpaceFindings),
+    ...nodes.flatMap(processFindings),
+  ];
+}
+
+/** An older release keeps no history, so its average since the start has to do. */
+export function syncMsOf(node: NodeStatus): number | undefined {
+  return node.recent === undefined ? averageOf(node, 'logSyncMs', 'logSyncs') : node.recent.syncMs;
+}
+
+export function loopDelayMsOf(node: NodeStatus): number | undefined {
+  return node.recent === undefined
+    ? averageOf(node, 'loopLateMs', 'loopSamples')
+    : node.recent.loopDelayMs;
+}
+
+function averageOf({ counters }: NodeStatus, sum: string, count: string): number | undefined {
+  const samples = counters[count] ?? 0;
+  return samples < SAMPLES_MIN ? undefined : (counters[sum] ?? 0) / samples;
+}
+
+function slowDiskFindings(node: NodeStatus, nodes: readonly NodeStatus[]): readonly Finding[] {
+  const syncMs = syncMsOf(node) ?? 0;
+  // The end of a sync waits for the event loop, so an overloaded CPU can explain a long sync.
+  if (syncMs < THRESHOLDS.syncMs || syncMs <= (loopDelayMsOf(node) ?? 0)) return [];
+  const others = nodes.flatMap((each) => (each === node ? [] : (syncMsOf(each) ?? [])));
+  const comparisons = [
+    { ms: medianOf(others), where: 'on the other nodes' },
+    { ms: node.recent?.usualSyncMs, where: 'usually' },
+  ].flatMap(({ ms, where }) =>
+    ms !== undefined && syncMs >= ms * THRESHOLDS.syncRatio ? `${formatDuration(ms)} ${where}` : [],
+  );
+  const isOutlier = comparisons.length > 0;
+  const compared = isOutlier ? ` (${comparisons.join(', ')})` : '';
+  const remedy = isOutlier
+    ? 'check the disk and what else uses it'
+    : 'use a dedicated disk with power-loss protection';
+  const text = `its disk is slow: syncing the Raft log takes ${formatDuration(syncMs)}${compared}, which delays the commits that wait for it: ${remedy}`;
+  const isSevere = isOutlier || syncMs >= THRESHOLDS.syncAloneMs;
+  return [aboutNode(node.nodeId, 'slow-disk', text, isSevere ? 'warning' : 'notice')];
+}
+
+function diskSpaceFindings({ nodeId, disk, recent }: NodeStatus): readonly Finding[] {
+  const { freeBytes, sizeBytes } = disk;
+  const free = `only ${formatBytes(freeBytes)} of disk space is free`;
+  const remedy = 'free some space, or add a node';
+  if (!takesReplicas(disk)) {
+    return [aboutNode(nodeId, 'disk-space', `${free}, so it accepts no new replicas: ${remedy}`)];
+  }
+  if (freeBytes < Math.min(THRESHOLDS.diskFreeBytes, sizeBytes * THRESHOLDS.diskFreeShare)) {
+    return [aboutNode(nodeId, 'disk-space', `${free}: ${remedy}`)];
+  }
+  const fullInMs = recent?.diskFullInMs ?? Infinity;
+  if (fullInMs >= THRESHOLDS.diskFullInMs || freeBytes >= sizeBytes * THRESHOLDS.diskFillingShare)
+    return [];
+  const text = `at the current rate, its disk will be full in ${formatDuration(fullInMs)}: ${remedy}`;
+  return [aboutNode(nodeId, 'disk-filling', text)];
+}
+
+function processFindings(node: NodeStatus): readonly Finding[] {
+  const { nodeId, rssBytes, memory, clientCount, clientsMax } = node;
+  const findings = node.warnings.map((text) => aboutNode(nodeId, 'node-warning', text));
+  if (rssBytes > memory.budgetBytes * THRESHOLDS.memoryShare) {
+    const text = `it uses ${formatBytes(rssBytes)} of its memory budget of ${formatBytes(memory.budgetBytes)}: raise --memory, or run fewer large statements at once`;
+    findings.push(aboutNode(nodeId, 'memory', text));
+  }
+  const delayMs = loopDelayMsOf(node) ?? 0;
+  if (delayMs > THRESHOLDS.loopDelayMs) {
+    const text = `the event loop lags by ${formatDuration(delayMs)} on average, so its CPU is overloaded: look for slow statements, add nodes, or run fewer other programs on the host`;
+    findings.push(aboutNode(nodeId, 'cpu', text));
+  }
+  if (clientCount > clientsMax * THRESHOLDS.connectionShare) {
+    const text = `${clientCount} of its ${clientsMax} connections are in use: use a connection pool, or spread the clients over the nodes`;
+    findings.push(aboutNode(nodeId, 'connections', text));
+  }
+  const dropped = node.counters.logLinesDropped ?? 0;
+  if (dropped > 0) {
+    const text = `${dropped} lines could not be written to its log file: free some disk space`;
+    findings.push(aboutNode(nodeId, 'log-lines-dropped', text));
+  }
+  return findings;
+}
+
+function formatBytes(bytes: number): string {
+  const mib = bytes / 2 ** 20;
+  return mib < 1024 ? `${Math.floor(mib)} MiB` : `${(mib / 1024).toFixed(1)} GiB`;
+}

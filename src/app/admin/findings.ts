@@ -1,0 +1,155 @@
+/**
+ * The conditions that need an operator's attention, with their thresholds. The console, `quorate doctor` and `quorate
+ * status` report them, and docs/deploy/alerts.yml is generated from the same values.
+ */
+import type { ErrorClass } from '../../base/error-classes.ts';
+
+/** Scripts may depend on these ids, so do not rename them. */
+export const CONDITIONS = [
+  'node-down',
+  'node-not-ready',
+  'no-metrics',
+  'no-quorum',
+  'no-redundancy',
+  'under-replicated',
+  'shared-host',
+  'partition',
+  'slow-disk',
+  'disk-space',
+  'disk-filling',
+  'log-lines-dropped',
+  'memory',
+  'cpu',
+  'connections',
+  'replication-lag',
+  'clock-offset',
+  'slow-network',
+  'high-latency',
+  'server-errors',
+  'conflicts',
+  'timeouts',
+  'failed-logins',
+  'application-errors',
+  'backup-failing',
+  'backup-behind',
+  'feed-behind',
+  'node-warning',
+  'catalog',
+] as const;
+
+export type Condition = (typeof CONDITIONS)[number];
+
+/** A `critical` finding makes the cluster unavailable, and a `warning` makes it degraded. A `notice` does neither. */
+export type Severity = 'critical' | 'warning' | 'notice';
+
+export type Verdict = 'healthy' | 'degraded' | 'unavailable';
+
+export interface Finding {
+  readonly id: Condition;
+  readonly severity: Severity;
+  /** The node that has the problem. Absent if it concerns the cluster, or if the node's id is unknown. */
+  readonly node?: number | undefined;
+  /** What was measured and what to do. It names the node. */
+  readonly text: string;
+}
+
+export const THRESHOLDS = {
+  /** Followers start an election after one second without hearing from the leader. */
+  roundTripMs: 100,
+  clockOffsetMs: 100,
+  /** A disk is slow from this median sync time. Shared and rotating disks stay below it. */
+  syncMs: 25,
+  /** A slow disk is a warning if it is this many times slower than its peers or than usual, or reaches `syncAloneMs`. */
+  syncRatio: 2,
+  syncAloneMs: 50,
+  loopDelayMs: 50,
+  replicationLagMs: 5000,
+  /** The 95th percentile of the last minute that is a notice, and that is a warning. */
+  latencyNoticeMs: 250,
+  latencyWarningMs: 1000,
+  latencyResponses: 50,
+  memoryShare: 0.9,
+  connectionShare: 0.9,
+  /** Disk space is low if it is below both of these. */
+  diskFreeShare: 0.1,
+  diskFreeBytes: 5 * 2 ** 30,
+  /** A disk is filling if it will be full within this time, and has less than this share free. */
+  diskFullInMs: 4 * 3_600_000,
+  diskFillingShare: 0.25,
+  /** A continuous backup writes every ten seconds, and its job takes about as long to move to another node. */
+  backupLagMs: 60_000,
+  errorWindowMs: 15 * 60_000,
+} as const;
+
+interface ErrorCondition {
+  readonly id: Condition;
+  /** The errors within `errorWindowMs` that are a notice. */
+  readonly noticeFrom: number;
+  /** The errors that are a warning, as a count and as a share of all responses. Both must be reached. */
+  readonly warningFrom?: { readonly count: number; readonly share: number };
+  /** Undefined for all classes that no other condition has. */
+  readonly classes?: readonly ErrorClass[];
+  readonly remedy: string;
+}
+
+export const ERROR_CONDITIONS: readonly ErrorCondition[] = [
+  {
+    id: 'server-errors',
+    classes: ['40003', '53', '58', '72', 'XX'],
+    noticeFrom: 1,
+    warningFrom: { count: 10, share: 0 },
+    remedy: "see the other warnings, the console's Activity tab and the logs of the nodes",
+  },
+  {
+    id: 'conflicts',
+    classes: ['40001', '40P01'],
+    noticeFrom: 1,
+    warningFrom: { count: 10, share: 0.01 },
+    remedy: "the console's Activity tab and pg_stat_conflicts show the tables and statements",
+  },
+  {
+    id: 'timeouts',
+    classes: ['57014', '55P03'],
+    noticeFrom: 3,
+    warningFrom: { count: 10, share: 0.01 },
+    remedy: "look for lock waits in the console's Activity tab, and for slow statements",
+  },
+  {
+    id: 'failed-logins',
+    classes: ['28', '3D'],
+    noticeFrom: 10,
+    remedy: 'search the logs of the nodes for "a client is refused"',
+  },
+  {
+    id: 'application-errors',
+    noticeFrom: 10,
+    remedy: "the console's Activity tab shows the users and databases",
+  },
+];
+
+export function errorConditionOf(name: ErrorClass): Condition {
+  return (
+    ERROR_CONDITIONS.find(({ classes }) => classes?.includes(name))?.id ?? 'application-errors'
+  );
+}
+
+export function verdictOf(findings: readonly Finding[]): Verdict {
+  if (findings.some(({ severity }) => severity === 'critical')) return 'unavailable';
+  return findings.some(({ severity }) => severity === 'warning') ? 'degraded' : 'healthy';
+}
+
+/** Returns a finding about one node. */
+export function aboutNode(
+  node: number,
+  id: Condition,
+  text: string,
+  severity: Severity = 'warning',
+): Finding {
+  return { id, severity, node, text: `node ${node}: ${text}` };
+}
+
+export function formatDuration(ms: number): string {
+  if (ms < 1000) return `${ms < 10 ? Number(ms.toPrecision(1)) : Math.round(ms)} ms`;
+  if (ms < 120_000) return `${Number((ms / 1000).toFixed(ms < 10_000 ? 1 : 0))} s`;
+  return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${(ms / 3_600_000).toFixed(1)} h`;
+}
