@@ -13,6 +13,7 @@ import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted
 import type { Env } from '../../src/base/env/env.ts';
 import type { NodeId } from '../../src/base/ids.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { FeedStatus } from '../../src/base/kv/feed-status.ts';
 import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
 import { LongWork } from '../../src/base/long-work.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
@@ -20,7 +21,13 @@ import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import { run } from '../../src/base/steps.ts';
-import { maxTimestamp, minTimestamp, TS_ZERO, type Timestamp } from '../../src/base/timestamp.ts';
+import {
+  maxTimestamp,
+  minTimestamp,
+  TICKS_PER_MS,
+  TS_ZERO,
+  type Timestamp,
+} from '../../src/base/timestamp.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
 import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { readChange, writeChange } from '../protocol/bodies/feeds.ts';
@@ -81,6 +88,7 @@ export class FeedReader implements KvFeed {
   readonly #spool: SortedSpool<FeedChange>;
   readonly #links = new Map<NodeId, Link>();
   readonly #work: LongWork;
+  readonly #onClose: (() => void) | undefined;
   #spooledBytes = 0;
   #resolved: Timestamp;
   /** The timestamp to close: that of the newest change, or of `resolveSoon`. Both are published (FEED-3). */
@@ -89,7 +97,8 @@ export class FeedReader implements KvFeed {
   #wake: (() => void) | undefined;
   #error: Error | undefined;
 
-  constructor(ports: FeedReaderPorts, options: FeedOptions) {
+  constructor(ports: FeedReaderPorts, options: FeedOptions, onClose?: () => void) {
+    this.#onClose = onClose;
     this.#ports = ports;
     this.#options = options;
     this.#work = new LongWork(ports.env);
@@ -136,6 +145,14 @@ export class FeedReader implements KvFeed {
     return piece && { start: piece.start, end: piece.end };
   }
 
+  status(now: Timestamp): Omit<FeedStatus, 'purpose'> {
+    return {
+      lagMs: Math.max(0, Math.round((now - this.#resolved) / TICKS_PER_MS)),
+      backlogBytes: this.#spooledBytes,
+      isStalled: this.stalledAt() !== undefined,
+    };
+  }
+
   readonly close = (): void => this.#fail(new KvError('cancelled', 'the feed was closed'));
 
   #fail(error: Error): void {
@@ -145,6 +162,7 @@ export class FeedReader implements KvFeed {
     for (const { pull } of this.#links.values()) pull?.cancellation.cancel();
     this.#links.clear();
     this.#spool.close();
+    this.#onClose?.();
     this.#wake?.();
   }
 

@@ -43,6 +43,7 @@ import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
+import type { FeedStatus } from '../../src/base/kv/feed-status.ts';
 import type { FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
 import { FeedReader } from '../feed/feed-reader.ts';
 import { ClusterTxn } from './cluster-txn.ts';
@@ -76,6 +77,8 @@ export class ClusterKvClient implements KvClient {
   readonly #records: AdvisoryLockRecords;
   readonly #advisoryLockMonitor: AdvisoryLockMonitor;
   readonly #whole: () => WholeCluster;
+  /** The open feeds that have a purpose. */
+  readonly #feeds = new Map<FeedReader, string>();
   #runner: ProgramRunner | undefined;
   #filterDecoder: FilterDecoder | undefined;
   #lastUniqueMs = 0;
@@ -125,7 +128,16 @@ export class ClusterKvClient implements KvClient {
   }
 
   feed(options: FeedOptions): KvFeed {
-    return new FeedReader(this.#services.feeds, options);
+    const { purpose, signal } = options;
+    if (purpose === undefined || signal.aborted)
+      return new FeedReader(this.#services.feeds, options);
+    const feed = new FeedReader(this.#services.feeds, options, () => this.#feeds.delete(feed));
+    this.#feeds.set(feed, purpose);
+    return feed;
+  }
+
+  openFeeds(): readonly FeedStatus[] {
+    return Array.from(this.#feeds, ([feed, purpose]) => ({ purpose, ...feed.status(this.now()) }));
   }
 
   /* ---------- row programs ---------- */

@@ -34,7 +34,10 @@ import { RowOrder } from './row-order.ts';
 import { TableHistory } from './table-history.ts';
 import { UniqueSwaps } from './unique-swaps.ts';
 
-export interface RowFeedOptions extends Pick<FeedOptions, 'after' | 'isPrompt' | 'signal'> {
+export interface RowFeedOptions extends Pick<
+  FeedOptions,
+  'after' | 'isPrompt' | 'purpose' | 'signal'
+> {
   /** The OID of the tables' database. */
   readonly database: number;
   readonly tableIds: readonly number[];
@@ -87,7 +90,7 @@ export class RowFeed {
 
   /** Throws 72000 if a table did not exist at `options.after`. The feed and this call can also throw `KvError`. */
   static async open(kv: FeedSource, options: RowFeedOptions): Promise<RowFeed> {
-    const { database, isPrompt = false, followsFences = false, signal } = options;
+    const { database, isPrompt = false, followsFences = false, purpose, signal } = options;
     const ids = [...new Set(options.tableIds)].sort((a, b) => a - b);
     const catalog = new DatabaseKeys(database);
     const keys = ids.map((id) => catalog.descriptor(id));
@@ -95,7 +98,7 @@ export class RowFeed {
     const tables = new Map(ids.map((id, i) => [id, new TableHistory(requireTable(id, values[i]))]));
     const spans = [...(followsFences ? [] : keys.map(pointSpan)), ...ids.map(tableSpan)];
     const wanted = { wantsOld: true, wantsFences: followsFences };
-    const source = kv.feed({ spans, after: ts, ...wanted, isPrompt, signal });
+    const source = kv.feed({ spans, after: ts, ...wanted, isPrompt, purpose, signal });
     const readDescriptor: DescriptorReader = async (id, at) =>
       (await readNoLaterThan(kv, [catalog.descriptor(id)], { after: at, signal })).values[0];
     return new RowFeed(source, tables, readDescriptor, options);

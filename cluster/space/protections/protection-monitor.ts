@@ -10,6 +10,7 @@
  * The row of any other lost protection is removed after one more `--feed-retention`, which ends its warning. Each write
  * is skipped if the owner has changed the row meanwhile, so a node with outdated rows does no harm.
  */
+import type { KeptHistory } from '../../../src/base/kv/feed-status.ts';
 import type { Env } from '../../../src/base/env/env.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type {
@@ -95,14 +96,31 @@ export class ProtectionMonitor {
     this.#stopping.abort();
   }
 
-  status(): ProtectionStatus {
-    const { env, follower, now } = this.#ports;
+  /** Returns the protections of all keys, oldest first. */
+  list(): readonly KeptHistory[] {
+    const { env, now } = this.#ports;
     const nowMs = env.clock.monotonicMs();
-    const live = this.#live().filter(({ row }) => row.span === undefined);
-    const warnings = [...this.#tracked.values()].flatMap((each) => {
-      const problem = this.#problemOf(each, nowMs);
-      return problem === undefined ? [] : `the history kept for "${each.row.owner}" ${problem}`;
-    });
+    return [...this.#tracked.values()]
+      .filter(({ row }) => row.span === undefined)
+      .sort((a, b) => a.row.ts - b.row.ts)
+      .map((each) => {
+        const { owner, ts, lost } = each.row;
+        const problem = this.#problemOf(each, nowMs);
+        const leftMs = Math.max(0, Math.round(each.idleSinceMs + this.#expiryMs - nowMs));
+        return {
+          owner,
+          ageMs: Math.max(0, Math.round((now() - ts) / TICKS_PER_MS)),
+          leftMs: lost === undefined ? leftMs : undefined,
+          warning: problem && `the history kept for "${owner}" ${problem}`,
+        };
+      });
+  }
+
+  status(): ProtectionStatus {
+    const { follower } = this.#ports;
+    const all = this.list();
+    const live = all.filter(({ leftMs }) => leftMs !== undefined);
+    const warnings = all.flatMap(({ warning }) => warning ?? []);
     if (follower.stalledMs >= STALL_WARNING_MS) {
       warnings.push(
         'garbage collection is paused, because this node cannot read the protections in the system range: restore the quorum of that range',
@@ -114,9 +132,8 @@ export class ProtectionMonitor {
     };
     const [oldest] = live;
     if (oldest !== undefined) {
-      const idleSinceMs = live.reduce((ms, each) => Math.min(ms, each.idleSinceMs), nowMs);
-      counters['protectionAgeMs'] = Math.max(0, Math.round((now() - oldest.row.ts) / TICKS_PER_MS));
-      counters['protectionLeftMs'] = Math.max(0, Math.round(idleSinceMs + this.#expiryMs - nowMs));
+      counters['protectionAgeMs'] = oldest.ageMs;
+      counters['protectionLeftMs'] = Math.min(...live.flatMap(({ leftMs }) => leftMs ?? []));
     }
     return { warnings, counters };
   }

@@ -69,7 +69,8 @@ export class KeyChange implements KeyedChange {
 export function keyFeedOf({ kv, scheduler }: StorePorts, tables: KeyTables): SharedFeed<KeyChange> {
   const open = (after: Timestamp, signal: AbortSignal, span?: Span): ChangeSource<KeyChange> => {
     const spans = [span ?? tables.keys.span];
-    const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, signal });
+    const purpose = span === undefined ? 'etcd watches' : 'etcd watch that is catching up';
+    const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, purpose, signal });
     let position = after;
     return {
       close: () => feed.close(),

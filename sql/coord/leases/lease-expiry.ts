@@ -117,7 +117,13 @@ export class LeaseExpiry {
     const { database, signal } = this.#ports;
     const spans = [tables.leases.span, tables.renewals.span];
     spans.sort((a, b) => (a.start < b.start ? -1 : 1));
-    const feed = database.kv.feed({ spans, after, isPrompt: true, signal });
+    const feed = database.kv.feed({
+      spans,
+      after,
+      isPrompt: true,
+      purpose: 'lease expiry',
+      signal,
+    });
     const ports = { kv: database.kv, scheduler: this.#ports.env.scheduler };
     try {
       for (let position = after; !this.#areReplaced(tables);) {

@@ -40,7 +40,14 @@ export function lockFeed(
     bufferBytes: BUFFER_BYTES,
     sizeOf: ({ key }) => EVENT_BYTES + 2 * key.length,
     open(after, signal) {
-      const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, signal });
+      const feed = kv.feed({
+        spans,
+        after,
+        wantsOld: true,
+        isPrompt: true,
+        purpose: 'coord.lock',
+        signal,
+      });
       return {
         async next() {
           const { changes, resolved } = await feed.next();

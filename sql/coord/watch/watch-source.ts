@@ -86,7 +86,7 @@ export class WatchSource implements ChangeSource<WatchEvent> {
     if (trees.size < rootIds.length) throw tableDropped();
     for (;;) {
       const tableIds = memberIdsOf(trees);
-      const options = { database, tableIds, after, signal, scratch };
+      const options = { database, tableIds, after, signal, scratch, purpose: 'coord.watch' };
       const feed = await RowFeed.open(kv, { ...options, isPrompt: true, followsFences: true });
       this.#feed = feed;
       feed.resolveSoon(wantedTs());

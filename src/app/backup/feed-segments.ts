@@ -49,7 +49,13 @@ export class FeedSegments {
     this.#end = end;
     this.#resolved = end.ts;
     const { signal } = archive;
-    this.#feed = host.kv.feed({ spans: BACKED_UP_SPANS, after: end.ts, isPrompt, signal });
+    this.#feed = host.kv.feed({
+      spans: BACKED_UP_SPANS,
+      after: end.ts,
+      isPrompt,
+      purpose: 'backup',
+      signal,
+    });
   }
 
   get end(): ChainEnd {

@@ -8,6 +8,8 @@
 import type { BackupStatus } from '../admin/status.ts';
 import type { PackedReplay } from './packed-replay.ts';
 import type { ClusterSnapshot } from './cluster-snapshot.ts';
+import type { ActivityReport, ContendedLock, Signal } from './reports/activity-types.ts';
+import type { BackupsReport } from './reports/backups-types.ts';
 import type { ScenarioName } from './replay.ts';
 
 export interface GetRoutes {
@@ -30,8 +32,8 @@ export interface PostRoutes {
   '/console/api/session/report': Route<InSession & ReportRequest, ReportAnswer<keyof Reports>>;
   /** Computes the report `overview`. */
   '/console/api/session/activity': Route<InSession, ReportAnswer<'overview'>>;
-  /** Cancels another session's statement, if this session has the privilege to do so. */
-  '/console/api/session/cancel-other': Route<InSession & { readonly pid: number }, Done>;
+  /** Cancels another session's statement or ends that session, if this session has the privilege to do so. */
+  '/console/api/session/cancel-other': Route<InSession & Signal, Done>;
   /** Injects a fault. Returns 403 outside a demo. */
   '/console/api/fault': Route<Fault, Done>;
   /** Runs the simulator. A request by seed returns 403 outside a demo. */
@@ -168,6 +170,8 @@ export type ReplayAnswer =
 
 /** The reports by name. */
 export interface Reports {
+  readonly activity: ActivityReport;
+  readonly backups: BackupsReport;
   readonly overview: Activity;
 }
 
@@ -219,7 +223,7 @@ export interface Plot {
 export interface Activity {
   readonly running: readonly RunningStatement[];
   readonly slow: readonly SlowStatement[];
-  readonly contention: readonly Contention[];
+  readonly contention: readonly ContendedLock[];
   readonly ranges: readonly RangeLoad[];
   /** Absent unless the session belongs to a superuser. */
   readonly backups?: readonly BackupJob[] | undefined;
@@ -243,16 +247,6 @@ export interface SlowStatement {
   readonly meanMs: number;
   readonly maxMs: number;
   readonly totalMs: number;
-}
-
-/** A lock that a session is currently waiting for. */
-export interface Contention {
-  readonly table: string;
-  /** The locked row's key. Empty for a table lock, or if the session may not see the key. */
-  readonly row: string;
-  /** Process ids of the sessions that hold the lock. */
-  readonly holders: readonly number[];
-  readonly waiters: readonly number[];
 }
 
 /** A backup job or a running restore. */

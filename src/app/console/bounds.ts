@@ -7,3 +7,4 @@ export const TAIL_MAX = 12;
 export const TXNS_MAX = 100;
 /** Maximum number of entries in each activity list. */
 export const LISTED_MAX = 50;
+export const SESSIONS_LISTED_MAX = 500;

@@ -7,6 +7,7 @@ import type { Fault, PostRoutes, ReplayRequest, SessionRequest } from './api.ts'
 import { DETAILED_RANGES_MAX } from './bounds.ts';
 import type { RangeSelection } from './cluster-snapshot.ts';
 import { SEED_MAX, isScenario } from './replay.ts';
+import type { Signal } from './reports/activity-types.ts';
 
 /** A client that is authorized to see the node's HTTP pages. */
 export interface Caller {
@@ -23,7 +24,7 @@ export type SessionCall = { readonly session: string } & (
   | { readonly kind: 'query'; readonly sql: string }
   | { readonly kind: 'wait' | 'cancel' | 'close' }
   | { readonly kind: 'report'; readonly name: string; readonly argument: string | undefined }
-  | { readonly kind: 'cancel-other'; readonly pid: number }
+  | { readonly kind: 'cancel-other'; readonly signal: Signal }
 );
 
 export type Call =
@@ -100,7 +101,13 @@ export const POSTS: Readonly<Record<keyof PostRoutes, (body: Fields) => Call>> =
   '/console/api/session/cancel-other': (body) => ({
     ...inSession(body),
     kind: 'cancel-other',
-    pid: integer(body, 'pid'),
+    signal: {
+      pid: integer(body, 'pid'),
+      terminate: optional(body, 'terminate', boolean),
+      startedMs: optional(body, 'startedMs', (...field) =>
+        integer(...field, 0, Number.MAX_SAFE_INTEGER),
+      ),
+    },
   }),
   '/console/api/fault': (body) => ({ kind: 'fault', fault: faultOf(body) }),
   '/console/api/replay': (body) => ({ kind: 'replay', request: replayOf(body) }),
@@ -140,7 +147,7 @@ function replayOf(body: Fields): ReplayRequest {
 }
 
 function faultOf(body: Fields): Fault {
-  const { kind, nodes, isOn } = body;
+  const { kind, nodes } = body;
   switch (kind) {
     case 'cut':
     case 'mend':
@@ -166,8 +173,7 @@ function faultOf(body: Fields): Fault {
         delayMs: integer(body, 'delayMs', 0, DISK_DELAY_MAX_MS),
       };
     case 'slowMotion':
-      if (typeof isOn !== 'boolean') throw new Refusal(400, '"isOn" must be true or false');
-      return { kind, isOn };
+      return { kind, isOn: boolean(body, 'isOn') };
     case 'killAtVote':
       return { kind, range: integer(body, 'range') };
     case 'heal':
@@ -195,6 +201,12 @@ function text(body: Fields, name: string): string {
   const value = body[name];
   if (typeof value === 'string' && !value.includes('\0')) return value;
   throw new Refusal(400, `"${name}" must be a string without zero bytes`);
+}
+
+function boolean(body: Fields, name: string): boolean {
+  const value = body[name];
+  if (typeof value === 'boolean') return value;
+  throw new Refusal(400, `"${name}" must be true or false`);
 }
 
 function integer(body: Fields, name: string, min = 1, max = NUMBER_MAX): number {

@@ -1,5 +1,6 @@
 /** Declares the calls with which a node's console collects the state of all nodes. */
 import { call } from '../../../cluster/transport/peer-message.ts';
+import type { FeedStatus } from '../../base/kv/feed-status.ts';
 import type { Reading } from './cluster-metrics.ts';
 import type { NodeReport, RangeSelection } from './cluster-snapshot.ts';
 import type { LedRange } from './reports/report.ts';
@@ -16,6 +17,12 @@ export const CONSOLE_MESSAGES = {
     ...COMMON,
     name: 'console.reading',
     purpose: "Report the node's metrics.",
+  }),
+  feeds: call<null, readonly FeedStatus[]>({
+    ...COMMON,
+    since: 4,
+    name: 'console.feeds',
+    purpose: "List the node's open change feeds.",
   }),
   ranges: call<null, readonly LedRange[]>({
     ...COMMON,

@@ -15,7 +15,8 @@ import { readingOf } from './cluster-metrics.ts';
 import { NodeReporter } from './node-report.ts';
 import { Overview } from './overview.ts';
 import type { RangeSelection, NodeReport } from './cluster-snapshot.ts';
-import type { LedRange } from './reports/report.ts';
+import type { PeerCall } from '../../../cluster/transport/peer-message.ts';
+import type { LedRange, NodeAnswer } from './reports/report.ts';
 import type { PromptPorts } from './prompt/prompt-sessions.ts';
 import { PromptSessions } from './prompt/prompt-sessions.ts';
 import { RangeNames } from './range-names.ts';
@@ -59,6 +60,7 @@ export class NodeConsole {
     const { transport } = node;
     transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
     transport.register(CONSOLE_MESSAGES.reading, () => this.reading());
+    transport.register(CONSOLE_MESSAGES.feeds, () => node.kv.openFeeds());
     transport.register(CONSOLE_MESSAGES.ranges, () => this.#ledRanges());
     this.#overview = new Overview({
       clock: node.env.clock,
@@ -78,6 +80,8 @@ export class NodeConsole {
         inspector: onlooker,
         notableRanges: () => this.#notableRanges(),
         backupJobs: () => node.backups?.monitor.jobs(),
+        keptHistory: () => node.space.monitor.list(),
+        feeds: () => this.#askEach(CONSOLE_MESSAGES.feeds),
       },
     });
   }
@@ -139,6 +143,12 @@ export class NodeConsole {
     const { transport } = this.#ports.node;
     const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, null);
     return notable(all.flatMap((ranges) => ranges ?? []));
+  }
+
+  async #askEach<Answer>(message: PeerCall<null, Answer>): Promise<readonly NodeAnswer<Answer>[]> {
+    const members = this.#members();
+    const answers = await this.#ports.node.transport.askAll(members, message, null);
+    return members.map((node, i) => ({ node, answer: answers[i] }));
   }
 
   #members(): readonly NodeId[] {

@@ -25,6 +25,8 @@ export interface FeedOptions {
    * is about a second behind, and adds almost no messages.
    */
   readonly isPrompt?: boolean;
+  /** What the feed is for, such as `backup`. Only feeds with a purpose are shown to operators. */
+  readonly purpose?: string | undefined;
   /** Closes the feed. A pending `next` then throws `cancelled`. */
   readonly signal: AbortSignal;
 }

@@ -1,11 +1,49 @@
 /** Browser tests of the Activity tab. console-page.test.ts runs them. */
-import { it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { SharedConsole } from '../../support/demo-console.ts';
+import { MARKUP } from '../../support/demo-console.ts';
 
 export function testActivityTab(shared: () => SharedConsole): void {
-  it('lists running statements', async () => {
+  const table = `"busy ${MARKUP}"`;
+  const twoClients = async () => {
+    const clients = await Promise.all([shared().demo.connect(2), shared().demo.connect(3)]);
+    onTestFinished(() => clients.forEach((client) => client.close()));
+    return clients;
+  };
+
+  it('names the table and the statement of a conflict', async () => {
     const { tab } = shared();
+    const [first, second] = await twoClients();
+    await first.query(`CREATE TABLE ${table} (id int PRIMARY KEY, owner text)`);
+    await first.query(`BEGIN; SELECT count(*) FROM ${table} WHERE owner = 'ann'`);
+    await second.query(`INSERT INTO ${table} VALUES (1, 'ann')`);
+    await expect(
+      first.query(`INSERT INTO ${table} VALUES (1000, 'ann'); COMMIT`),
+    ).rejects.toMatchObject({
+      code: '40001',
+    });
     await tab.go('Activity');
-    await tab.panel('Running').waitFor();
+    const byTable = tab.panel('Conflicts by table').getByRole('row', { name: `busy ${MARKUP}` });
+    expect(await byTable.locator('[data-name=failures]').innerText()).toBe('1');
+    await tab.panel('Conflicts by statement').getByText('WHERE owner = $1').waitFor();
+  });
+
+  it('shows who blocks whom, and ends the idle session that holds the lock', async () => {
+    const { tab } = shared();
+    const [holder, waiter] = await twoClients();
+    await holder.query(`BEGIN; SELECT FROM ${table} WHERE id = 1 FOR UPDATE`);
+    const deleted = waiter.query(`DELETE FROM ${table} WHERE id = 1`);
+    const wait = tab.panel('Lock waits').getByRole('row', { name: `DELETE FROM ${table}` });
+    const heldBy = wait.locator('[data-name="held by"]');
+    expect(await heldBy.innerText()).toMatch(
+      /FOR UPDATE\s+quorate in postgres, session \d+, idle in/,
+    );
+    await tab.panel('Lock contention').getByText(`busy ${MARKUP}`).waitFor();
+    await tab.press('End session', heldBy);
+    await tab.press('Disconnect and roll back', heldBy);
+    await deleted;
+    await tab.panel('Lock waits').getByText('No session is waiting').waitFor();
+    await tab.press('Dismiss');
+    expect(await tab.page.locator('main img').count()).toBe(0);
   });
 }

@@ -103,6 +103,12 @@ beforeAll(async () => {
       notableRanges: () =>
         Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
       backupJobs: () => [BACKUP_JOB],
+      keptHistory: () => [],
+      feeds: () =>
+        Promise.resolve([
+          { node: 1, answer: [] },
+          { node: 2, answer: undefined },
+        ]),
     },
   });
   const passwords = new PasswordStretcher(nodeClock);
@@ -387,5 +393,53 @@ describe('a session', () => {
     expect(await watcher!.ask('cancel-other', { pid })).toBe(403);
     await root!.ask('cancel-other', { pid });
     expect((await running).error?.code).toBe('57014');
+  });
+
+  it('shows both sides of a lock wait as far as privileges allow, and ends the idle holder', async () => {
+    await admin.query("INSERT INTO secret VALUES ('bob'); GRANT ALL ON secret TO ann");
+    const [holder, waiter, ann, root] = await Promise.all(
+      ['root', 'ann', 'ann', 'root'].map((user) => open({ user, password: 'x' })),
+    );
+    const locking = "BEGIN; SELECT FROM secret WHERE name = 'bob' FOR UPDATE";
+    const deleting = "DELETE FROM secret WHERE name = 'bob'";
+    await holder!.query(locking);
+    const deleted = waiter!.query(deleting);
+    const seenBy = async (who: typeof ann) => {
+      const report = (await who!.ask('report', { name: 'activity' })) as ReportAnswer<'activity'>;
+      const [lock] = report.locks;
+      const of = (pids: readonly number[] = []) =>
+        report.sessions.find(({ pid }) => pid === pids[0]);
+      return lock && { lock, holder: of(lock.holders)!, waiter: of(lock.waiters)! };
+    };
+    const all = await until('the wait', () => seenBy(root));
+    expect(all).toMatchObject({
+      lock: { table: 'secret', row: '(bob)' },
+      holder: { user: 'root', database: 'db', activity: { state: 'idle in transaction' } },
+      waiter: { user: 'ann', blockedBy: [all.holder.pid], activity: { query: deleting } },
+    });
+    const own = await seenBy(ann);
+    expect(own).toMatchObject({ lock: { row: '' }, waiter: { activity: { query: deleting } } });
+    expect(JSON.stringify(own!.holder)).not.toContain('bob');
+
+    const { pid, activity } = all.holder;
+    const end = { pid, terminate: true, startedMs: activity!.sessionStartedMs };
+    const earlier = { pid: all.waiter.pid, startedMs: all.waiter.activity!.queryStartedMs - 1 };
+    expect(await root!.ask('cancel-other', earlier)).toBe(404);
+    expect(await root!.ask('cancel-other', { ...end, startedMs: 1 })).toBe(404);
+    expect(await ann!.ask('cancel-other', end)).toBe(403);
+    await root!.ask('cancel-other', end);
+    expect((await deleted).results[0]?.tag).toBe('DELETE 1');
+  });
+
+  it('shows backups to monitors, their errors to superusers, and names the nodes that did not answer', async () => {
+    const seenBy = async (user: string) =>
+      (await open({ user, password: 'x' })).ask('report', { name: 'backups' });
+    expect(await seenBy('ann')).toEqual({ problems: [] });
+    expect(await seenBy('watcher')).toEqual({
+      lists: { jobs: [{ ...BACKUP_JOB, error: undefined }], feeds: [], kept: [] },
+      problems: ['Feeds: no answer from node 2'],
+    });
+    expect(await seenBy('root')).toMatchObject({ lists: { jobs: [BACKUP_JOB] } });
+    expect(await (await open()).ask('report', { name: 'constructor' })).toBe(400);
   });
 });

@@ -18,6 +18,7 @@ import type {
 import type { Caller, SessionCall } from '../calls.ts';
 import { Refusal } from '../calls.ts';
 import { REPORTS } from '../reports/all-reports.ts';
+import { signalSession } from '../reports/busy-sessions.ts';
 import type { ReportPorts } from '../reports/report.ts';
 import { Viewer } from '../reports/viewer.ts';
 import type { ClientPorts, Login } from './prompt-client.ts';
@@ -113,9 +114,11 @@ export class PromptSessions {
         this.#close(call.session);
         return { text: 'The session is closed.' } satisfies Done;
       case 'report':
-        return this.#exclusively(session, () => this.#report(session, call.name, call.argument));
+        return this.#asViewer(session, (viewer) =>
+          computeReport(viewer, this.#ports.reports, call),
+        );
       case 'cancel-other':
-        return this.#exclusively(session, () => cancelOther(session.client, call.pid));
+        return this.#asViewer(session, (viewer) => signalSession(viewer, call.signal));
     }
   }
 
@@ -143,17 +146,11 @@ export class PromptSessions {
     return { severity: 'FATAL', code: '28P01', message, hint: PASSWORD_HINT };
   }
 
-  async #report({ client }: Session, name: string, argument: string | undefined): Promise<object> {
-    if (!Object.hasOwn(REPORTS, name)) {
-      throw new Refusal(400, `"name" must be one of ${Object.keys(REPORTS).join(', ')}`);
-    }
-    const viewer = new Viewer(client, this.#ports.env);
-    try {
-      const report = await REPORTS[name as keyof Reports](viewer, this.#ports.reports, argument);
-      return { ...report, problems: viewer.problems };
-    } finally {
-      viewer.close();
-    }
+  #asViewer<T>(session: Session, work: (viewer: Viewer) => Promise<T>): Promise<T> {
+    return this.#exclusively(session, () => {
+      const viewer = new Viewer(session.client, this.#ports.env);
+      return work(viewer).finally(() => viewer.close());
+    });
   }
 
   #exclusively<T>(session: Session, work: () => Promise<T>): Promise<T> {
@@ -224,9 +221,14 @@ function loginOf(request: SessionRequest, { login }: Caller): Login {
   return { ...login, database };
 }
 
-async function cancelOther(client: PromptClient, pid: number): Promise<Done> {
-  const { results, error } = await client.query(`SELECT pg_catalog.pg_cancel_backend(${pid})`);
-  if (error !== undefined) throw new Refusal(403, error.message);
-  if (results[0]?.rows[0]?.[0] !== 't') throw new Refusal(404, `session ${pid} does not exist`);
-  return { text: `The statement of session ${pid} is being canceled.` };
+async function computeReport(
+  viewer: Viewer,
+  ports: ReportPorts,
+  { name, argument }: Extract<SessionCall, { kind: 'report' }>,
+): Promise<object> {
+  if (!Object.hasOwn(REPORTS, name)) {
+    throw new Refusal(400, `"name" must be one of ${Object.keys(REPORTS).join(', ')}`);
+  }
+  const report = await REPORTS[name as keyof Reports](viewer, ports, argument);
+  return { ...report, problems: viewer.problems };
 }

@@ -1,8 +1,12 @@
 /** Lists the reports. `Reports` in api.ts gives their types. */
 import type { Reports } from '../api.ts';
+import { activityReport } from './activity-report.ts';
+import { backupsReport } from './backups-report.ts';
 import { overviewReport } from './overview-report.ts';
 import type { Report } from './report.ts';
 
 export const REPORTS: { readonly [Name in keyof Reports]: Report<Reports[Name]> } = {
+  activity: activityReport,
+  backups: backupsReport,
   overview: overviewReport,
 };

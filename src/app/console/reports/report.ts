@@ -1,4 +1,5 @@
 /** A report is the data behind a tab of the console. It is computed for one viewer, with that viewer's privileges. */
+import type { FeedStatus, KeptHistory } from '../../../base/kv/feed-status.ts';
 import type { Key } from '../../../base/span.ts';
 import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
 import type { BackupJob, RangeLoad } from '../api.ts';
@@ -8,12 +9,20 @@ export interface LedRange extends Omit<RangeLoad, 'table' | 'from'> {
   readonly start: Key;
 }
 
+export interface NodeAnswer<Answer> {
+  readonly node: number;
+  /** Undefined if the node did not respond in time, or runs a version that does not know the question. */
+  readonly answer: Answer | undefined;
+}
+
 /** Sources that check no privileges. A report that uses one must filter for its viewer. */
 export interface ReportPorts {
   readonly inspector: SqlInspector;
   /** Returns the busiest and largest ranges of all nodes that respond. */
   readonly notableRanges: () => Promise<readonly LedRange[]>;
   readonly backupJobs: () => readonly BackupJob[] | undefined;
+  readonly keptHistory: () => readonly KeptHistory[];
+  readonly feeds: () => Promise<readonly NodeAnswer<readonly FeedStatus[]>[]>;
 }
 
 /** `argument` comes from the request unchecked. Its meaning is up to the report. */

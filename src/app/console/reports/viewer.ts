@@ -57,6 +57,16 @@ export class Viewer {
     return result?.rows;
   }
 
+  /** Returns the answers of the nodes that gave one, and notes the other nodes under the title `what`. */
+  answered<Answer>(
+    what: string,
+    all: readonly { readonly node: number; readonly answer: Answer | undefined }[],
+  ): readonly { readonly node: number; readonly answer: Answer }[] {
+    const silent = all.filter(({ answer }) => answer === undefined).map(({ node }) => node);
+    if (silent.length > 0) this.problems.push(`${what}: no answer from node ${silent.join(', ')}`);
+    return all.flatMap(({ node, answer }) => (answer === undefined ? [] : { node, answer }));
+  }
+
   close(): void {
     this.#timer.cancel();
   }

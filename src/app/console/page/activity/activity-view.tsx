@@ -1,66 +1,47 @@
-/** The Activity tab. */
-import { useState } from 'preact/hooks';
-import type { RunningStatement } from '../../api.ts';
+/** The Activity tab: what is failing and what is waiting, with ways to cancel a statement or end a session. */
+import { useEffect, useState } from 'preact/hooks';
+import type { Signal } from '../../reports/activity-types.ts';
 import { messageOf, post } from '../net/requests.ts';
 import { useReport } from '../net/use-report.ts';
-import { formatMs } from '../parts/format.ts';
-import { List } from '../parts/list.tsx';
 import { ReportView } from '../parts/report-view.tsx';
 import type { ViewProps } from '../view-props.ts';
+import { ConflictLists } from './conflict-lists.tsx';
+import type { Contended } from './contention.ts';
+import { withSample } from './contention.ts';
+import { ContentionList, LockWaitList, SessionList } from './session-lists.tsx';
+
+const EVERY_MS = 2000;
 
 export function ActivityView(view: ViewProps) {
+  const report = useReport('activity', view, { everyMs: EVERY_MS });
   const [outcome, setOutcome] = useState('');
-  const report = useReport('overview', view, { everyMs: 2000 });
-  const cancel = (pid: number): void => {
-    view.sessions
-      .use((id) => post('/console/api/session/cancel-other', { ...id, pid }))
+  const [contended, setContended] = useState<readonly Contended[]>([]);
+  const { data } = report;
+  // There is no data after the login has changed. The counts start over then, because another user may see other keys.
+  useEffect(() => setContended((before) => (data ? withSample(before, data.locks) : [])), [data]);
+  const onSignal = (signal: Signal): void => {
+    void view.sessions
+      .use((id) => post('/console/api/session/cancel-other', { ...id, ...signal }))
       .then(({ text }) => text, messageOf)
-      .then(setOutcome, () => undefined);
+      .then((text) => {
+        setOutcome(text);
+        report.refresh();
+      });
   };
   return (
     <ReportView view={view} report={report}>
-      {({ running }) => <Running running={running} outcome={outcome} onCancel={cancel} />}
+      {(activity) => (
+        <>
+          <p class="outcome" role="status">
+            {outcome}
+            {outcome !== '' && <button onClick={() => setOutcome('')}>Dismiss</button>}
+          </p>
+          <LockWaitList activity={activity} onSignal={onSignal} />
+          <SessionList activity={activity} onSignal={onSignal} />
+          <ConflictLists activity={activity} />
+          <ContentionList contended={contended} />
+        </>
+      )}
     </ReportView>
-  );
-}
-
-interface RunningProps {
-  readonly running: readonly RunningStatement[];
-  readonly outcome: string;
-  readonly onCancel: (pid: number) => void;
-}
-
-function Running({ running, outcome, onCancel }: RunningProps) {
-  return (
-    <List
-      title="Running statements"
-      none="No statements are running."
-      tools={<span role="status">{outcome}</span>}
-      items={running}
-      keyOf={({ pid }) => pid}
-      fields={[
-        { name: 'statement', show: ({ query }) => <code>{query}</code> },
-        { name: 'duration', amount: ({ ms }) => ms, format: formatMs },
-        { name: 'pid', show: ({ pid }) => pid },
-        { name: 'user', show: ({ user }) => user },
-        { name: 'node', show: ({ node }) => node },
-        {
-          name: 'state',
-          show: ({ pid, state, blockedBy }) => (
-            <span class="tools">
-              {blockedBy.length > 0 ? `blocked by ${blockedBy.join(', ')}` : state}
-              {state === 'active' && (
-                <button
-                  aria-label={`Cancel the statement of session ${pid}`}
-                  onClick={() => onCancel(pid)}
-                >
-                  Cancel
-                </button>
-              )}
-            </span>
-          ),
-        },
-      ]}
-    />
   );
 }

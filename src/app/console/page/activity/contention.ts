@@ -2,10 +2,10 @@
  * Finds frequently contended rows by counting lock waits across polls, since a single wait is usually too short to
  * notice.
  */
-import type { Contention } from '../../api.ts';
 import { LISTED_MAX } from '../../bounds.ts';
+import type { ContendedLock } from '../../reports/activity-types.ts';
 
-export interface Contended extends Contention {
+export interface Contended extends ContendedLock {
   /** The total number of waiters seen across all polls. */
   readonly seen: number;
 }
@@ -16,9 +16,9 @@ export interface Contended extends Contention {
  */
 export function withSample(
   before: readonly Contended[],
-  now: readonly Contention[],
+  now: readonly ContendedLock[],
 ): readonly Contended[] {
-  const keyOf = ({ table, row }: Contention): string => JSON.stringify([table, row]);
+  const keyOf = ({ table, row }: ContendedLock): string => JSON.stringify([table, row]);
   const all = new Map<string, Contended>(
     before.map((each) => [keyOf(each), { ...each, holders: [], waiters: [] }]),
   );

@@ -1,14 +1,113 @@
-/** The Backups tab. */
+/** The Backups tab: backup jobs, change feeds and their lag, and the history that is kept for them. */
+import type { BackupJob } from '../../api.ts';
+import type { BackupLists } from '../../reports/backups-types.ts';
 import { useReport } from '../net/use-report.ts';
+import { formatBytes, formatMs } from '../parts/format.ts';
+import { List } from '../parts/list.tsx';
 import { ReportView } from '../parts/report-view.tsx';
 import type { ViewProps } from '../view-props.ts';
-import { BackupList } from './backup-list.tsx';
+import { safetyOf } from './safety.ts';
+
+const EVERY_MS = 2000;
 
 export function BackupsView(view: ViewProps) {
-  const report = useReport('overview', view, { everyMs: 2000 });
+  const report = useReport('backups', view, { everyMs: EVERY_MS });
   return (
     <ReportView view={view} report={report}>
-      {({ backups }) => backups && <BackupList jobs={backups} />}
+      {({ lists }) =>
+        lists === undefined ? (
+          <p class="remark">Only superusers and members of pg_monitor may see backups and feeds.</p>
+        ) : (
+          <>
+            <Summary lists={lists} />
+            <Jobs jobs={lists.jobs ?? []} />
+            <div class="lists">
+              <Feeds feeds={lists.feeds} />
+              <Kept kept={lists.kept} />
+            </div>
+          </>
+        )
+      }
     </ReportView>
+  );
+}
+
+function Summary({ lists }: { lists: BackupLists }) {
+  const { isTrouble, sentences } = safetyOf(lists);
+  return (
+    <section class={isTrouble ? 'safety trouble' : 'safety'} aria-label="Summary">
+      {sentences.map((sentence, i) => (
+        <p key={i}>{sentence}</p>
+      ))}
+    </section>
+  );
+}
+
+function Jobs({ jobs }: { jobs: readonly BackupJob[] }) {
+  return (
+    <List
+      title="Backup jobs"
+      none={
+        <>
+          This cluster has no backup job. A superuser starts one with{' '}
+          <code>BACKUP TO 'file:main' WITH (continuous)</code>.
+        </>
+      }
+      items={jobs}
+      fields={[
+        { name: 'location', text: ({ location }) => location },
+        { name: 'kind', text: ({ kind }) => kind },
+        { name: 'state', text: stateOf },
+        { name: 'node', show: ({ nodeId }) => nodeId },
+        {
+          name: 'newest point',
+          amount: ({ restorableAgeMs }) => restorableAgeMs,
+          format: (ms) => `${formatMs(ms)} ago`,
+        },
+        { name: 'feed lag', amount: ({ feedLagMs }) => feedLagMs, format: formatMs },
+      ]}
+    />
+  );
+}
+
+function stateOf({ state, error, doneBytes, totalBytes }: BackupJob): string {
+  if (error !== undefined) return `${state}: ${error}`;
+  if (state !== 'running' || doneBytes >= totalBytes) return state;
+  return `${formatBytes(doneBytes)} of about ${formatBytes(totalBytes)}`;
+}
+
+function Feeds({ feeds }: Pick<BackupLists, 'feeds'>) {
+  return (
+    <List
+      title="Feeds"
+      none="No change feed is open."
+      note="Backups and watches read changes from feeds. A feed without changes lags by a second or two."
+      items={feeds}
+      sortBy="lag"
+      fields={[
+        { name: 'for', text: ({ purpose }) => purpose },
+        { name: 'node', show: ({ node }) => node },
+        { name: 'state', text: ({ isStalled }) => (isStalled ? 'waiting for a range' : 'open') },
+        { name: 'backlog', amount: ({ backlogBytes }) => backlogBytes, format: formatBytes },
+        { name: 'lag', amount: ({ lagMs }) => lagMs, format: formatMs },
+      ]}
+    />
+  );
+}
+
+function Kept({ kept }: Pick<BackupLists, 'kept'>) {
+  return (
+    <List
+      title="Kept history"
+      none="No backup keeps old row versions."
+      note="These old row versions stay on disk until the next backup has copied them."
+      items={kept}
+      fields={[
+        { name: 'for', text: ({ owner }) => owner },
+        { name: 'state', text: ({ leftMs }) => (leftMs === undefined ? 'lost' : 'kept') },
+        { name: 'length', amount: ({ ageMs }) => ageMs, format: formatMs },
+        { name: 'expires in', amount: ({ leftMs }) => leftMs, format: formatMs },
+      ]}
+    />
   );
 }

@@ -100,7 +100,7 @@ function matching<Item>(
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return items;
   return items.filter((item) => {
-    const texts = fields.map((field) => ('text' in field ? field.text?.(item) : ''));
+    const texts = fields.map((field) => ('text' in field ? field.text(item) : ''));
     const all = texts.join(' ').toLowerCase();
     return words.every((word) => all.includes(word));
   });
@@ -210,7 +210,7 @@ function Heading<Item>({ field, order, onSort }: HeadingProps<Item>) {
 function Cell<Item>({ field, item, most }: { field: Field<Item>; item: Item; most: number }) {
   if (!('amount' in field)) {
     return (
-      <td role="cell" data-name={field.name}>
+      <td role="cell" data-name={field.name || undefined}>
         {field.show === undefined ? field.text?.(item) : field.show(item)}
       </td>
     );

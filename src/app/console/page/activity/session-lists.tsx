@@ -1,0 +1,186 @@
+/** Lists lock waits and busy sessions, with buttons that cancel a statement or end a session. */
+import { useState } from 'preact/hooks';
+import type {
+  ActivityReport,
+  BusySession,
+  ContendedLock,
+  Signal,
+} from '../../reports/activity-types.ts';
+import { formatMs, formatNumber } from '../parts/format.ts';
+import { List } from '../parts/list.tsx';
+import type { Contended } from './contention.ts';
+
+interface Props {
+  readonly activity: ActivityReport;
+  readonly onSignal: (signal: Signal) => void;
+}
+
+interface LockWait {
+  readonly lock: ContendedLock;
+  readonly waiter: BusySession;
+  readonly holders: readonly BusySession[];
+}
+
+/** A shared lock can have many holders. */
+const HOLDERS_SHOWN_MAX = 3;
+
+export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props) {
+  const byPid = new Map(sessions.map((session) => [session.pid, session]));
+  const sessionsOf = (pids: readonly number[]) => pids.flatMap((pid) => byPid.get(pid) ?? []);
+  const waits = locks.flatMap((lock) =>
+    sessionsOf(lock.waiters).map((waiter): LockWait => {
+      return { lock, waiter, holders: sessionsOf(lock.holders).filter((each) => each !== waiter) };
+    }),
+  );
+  const party = (session: BusySession) => (
+    <Party key={session.pid} session={session} onSignal={onSignal} />
+  );
+  return (
+    <List
+      title="Lock waits"
+      none="No session is waiting for a lock."
+      items={waits}
+      keyOf={({ waiter, lock }) => `${waiter.pid} ${lock.table} ${lock.row}`}
+      sortBy="time"
+      fields={[
+        { name: 'lock', text: ({ lock }) => `${lock.table} ${lock.row}` },
+        {
+          name: 'waiting',
+          text: ({ waiter }) => textOf(waiter),
+          show: ({ waiter }) => party(waiter),
+        },
+        {
+          name: 'held by',
+          text: ({ holders }) => holders.map(textOf).join(' '),
+          show: ({ holders }) => (
+            <>
+              {holders.length === 0 && <span class="faint">a transaction without a session</span>}
+              {holders.slice(0, HOLDERS_SHOWN_MAX).map(party)}
+              {holders.length > HOLDERS_SHOWN_MAX &&
+                `and ${holders.length - HOLDERS_SHOWN_MAX} more`}
+            </>
+          ),
+        },
+        { name: 'time', amount: ({ waiter }) => waiter.activity?.ms, format: formatMs },
+      ]}
+    />
+  );
+}
+
+export function SessionList({ activity: { sessions, busyCount }, onSignal }: Props) {
+  const isCut = busyCount > sessions.length;
+  return (
+    <List
+      title="Running statements and open transactions"
+      none="No statement is running, and no transaction is open."
+      note={isCut && `These are ${sessions.length} of ${formatNumber(busyCount)} busy sessions.`}
+      items={sessions.filter(({ activity }) => activity !== undefined && activity.state !== 'idle')}
+      keyOf={({ pid }) => pid}
+      sortBy="time"
+      fields={[
+        {
+          name: 'statement',
+          text: ({ activity }) => activity?.query ?? '',
+          show: ({ activity }) => <code>{activity?.query}</code>,
+        },
+        { name: 'user', text: ({ user }) => user },
+        { name: 'database', text: ({ database }) => database },
+        { name: 'application', text: ({ activity }) => activity?.application ?? '' },
+        { name: 'session', text: ({ pid, node }) => `${pid} on node ${node}` },
+        { name: 'state', text: stateOf },
+        { name: 'time', amount: ({ activity }) => activity?.ms, format: formatMs },
+        {
+          name: 'transaction',
+          amount: ({ activity }) => activity?.transactionMs,
+          format: formatMs,
+        },
+        { name: '', show: (session) => <Actions session={session} onSignal={onSignal} /> },
+      ]}
+    />
+  );
+}
+
+export function ContentionList({ contended }: { contended: readonly Contended[] }) {
+  if (contended.length === 0) return null;
+  return (
+    <List
+      title="Lock contention"
+      none=""
+      note="The waiting sessions are counted every two seconds while this tab is shown, which also reveals short waits."
+      items={contended}
+      sortBy="sampled waits"
+      fields={[
+        { name: 'table', text: ({ table }) => table },
+        { name: 'row', text: ({ row }) => row },
+        { name: 'sampled waits', amount: ({ seen }) => seen, format: formatNumber },
+      ]}
+    />
+  );
+}
+
+function textOf({ pid, user, activity }: BusySession): string {
+  return `${user} ${pid} ${activity?.query ?? ''}`;
+}
+
+function stateOf({ activity, blockedBy }: BusySession): string {
+  if (blockedBy.length === 0) return activity?.state ?? '';
+  return `blocked by ${blockedBy.slice(0, HOLDERS_SHOWN_MAX).join(', ')}`;
+}
+
+interface SessionProps extends Pick<Props, 'onSignal'> {
+  readonly session: BusySession;
+}
+
+function Party({ session, onSignal }: SessionProps) {
+  const { pid, user, database, activity } = session;
+  const age = activity?.transactionMs;
+  return (
+    <div class="party">
+      {activity ? (
+        <code>{activity.query}</code>
+      ) : (
+        <span class="faint">You may not see the statement.</span>
+      )}
+      <span class="faint">
+        <bdi>{user}</bdi> in <bdi>{database}</bdi>, session {pid}
+        {activity && `, ${stateOf(session)}`}
+        {age !== undefined && `, began ${formatMs(age)} ago`}
+      </span>
+      <Actions session={session} onSignal={onSignal} />
+    </div>
+  );
+}
+
+/** An idle session has no statement to cancel. Only ending it releases its locks. */
+function Actions({ session: { pid, activity }, onSignal }: SessionProps) {
+  const [isAsking, setIsAsking] = useState(false);
+  const end = (): void => {
+    setIsAsking(false);
+    onSignal({ pid, terminate: true, startedMs: activity?.sessionStartedMs });
+  };
+  if (isAsking) {
+    return (
+      <span class="tools">
+        <button class="bad" onClick={end}>
+          Disconnect and roll back
+        </button>
+        <button onClick={() => setIsAsking(false)}>Keep</button>
+      </span>
+    );
+  }
+  return (
+    <span class="tools">
+      {(activity === undefined || activity.state === 'active') && (
+        <button
+          aria-label={`Cancel the statement of session ${pid}`}
+          onClick={() => onSignal({ pid, startedMs: activity?.queryStartedMs })}
+        >
+          Cancel
+        </button>
+      )}
+      <button aria-label={`End session ${pid}`} onClick={() => setIsAsking(true)}>
+        End session
+      </button>
+    </span>
+  );
+}

@@ -1,0 +1,58 @@
+/** Collects what is failing or waiting, as far as the viewer may see it. */
+import { LISTED_MAX } from '../bounds.ts';
+import type { ActivityReport, StatementConflicts, TableConflicts } from './activity-types.ts';
+import { busySessions } from './busy-sessions.ts';
+import type { ReportPorts } from './report.ts';
+import type { Row, Viewer } from './viewer.ts';
+
+/** The view has at most a thousand rows for each node, so all are read and the sums by table are made here. */
+const CONFLICTS = `
+  SELECT datname, rolname, left(query, 1024), schemaname, relname, failures, retries + replays, reservation_waits,
+    extract(epoch FROM clock_timestamp() - last_event) * 1000
+  FROM pg_stat_conflicts LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
+  WHERE queryid IS NOT NULL`;
+
+export async function activityReport(viewer: Viewer, ports: ReportPorts): Promise<ActivityReport> {
+  const sessions = await busySessions(viewer, ports.inspector);
+  const conflicts = ((await viewer.rows('Conflicts', CONFLICTS)) ?? []).map(conflictsOf);
+  return { ...sessions, conflicts: worst(conflicts), conflictsByTable: worst(byTable(conflicts)) };
+}
+
+function conflictsOf([database, user, query, schema, table, ...numbers]: Row): StatementConflicts {
+  const [failures = 0, retries = 0, waits = 0, lastMs = 0] = numbers.map(Number);
+  return {
+    database: database ?? '',
+    user: user ?? '',
+    query: query ?? '',
+    table: [schema === 'public' ? null : schema, table].filter(Boolean).join('.'),
+    failures,
+    retries,
+    waits,
+    lastMs: Math.max(0, Math.round(lastMs)),
+  };
+}
+
+function byTable(all: readonly StatementConflicts[]): readonly TableConflicts[] {
+  const sums = new Map<string, TableConflicts>();
+  for (const { database, table, failures, retries, waits, lastMs } of all) {
+    const key = JSON.stringify([database, table]);
+    const sum = sums.get(key);
+    sums.set(key, {
+      database,
+      table,
+      failures: failures + (sum?.failures ?? 0),
+      retries: retries + (sum?.retries ?? 0),
+      waits: waits + (sum?.waits ?? 0),
+      lastMs: Math.min(lastMs, sum?.lastMs ?? Infinity),
+    });
+  }
+  return [...sums.values()];
+}
+
+/** Keeps those with the most failures, and the most recent ones, which old counts would otherwise hide. */
+function worst<Item extends TableConflicts>(all: readonly Item[]): readonly Item[] {
+  const recent = all.toSorted((a, b) => a.lastMs - b.lastMs).slice(0, LISTED_MAX / 2);
+  const failing = all.toSorted((a, b) => b.failures - a.failures || b.retries - a.retries);
+  const kept = new Set([...new Set([...recent, ...failing])].slice(0, LISTED_MAX));
+  return failing.filter((each) => kept.has(each));
+}

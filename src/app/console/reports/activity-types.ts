@@ -1,0 +1,77 @@
+/** The data of the Activity tab. The browser code imports this file too. */
+
+export interface ActivityReport {
+  /** The sessions that hold or wait for a contended lock, and the other ones that have been busy for longest. */
+  readonly sessions: readonly BusySession[];
+  /** The number of busy sessions that the viewer may see, including those that are not listed. */
+  readonly busyCount: number;
+  readonly locks: readonly ContendedLock[];
+  /** The conflicts with the most failures. */
+  readonly conflicts: readonly StatementConflicts[];
+  readonly conflictsByTable: readonly TableConflicts[];
+}
+
+export interface BusySession {
+  readonly pid: number;
+  readonly node: number;
+  readonly user: string;
+  readonly database: string;
+  /** Absent if the viewer may not see what the session does. */
+  readonly activity?: SessionActivity | undefined;
+  /** Process ids of the sessions that block this one. */
+  readonly blockedBy: readonly number[];
+}
+
+export interface SessionActivity {
+  /** Such as `active` or `idle in transaction`. */
+  readonly state: string;
+  /** The running statement, or the last one if the session is idle. */
+  readonly query: string;
+  /** The time since that statement began. */
+  readonly ms: number;
+  readonly transactionMs?: number | undefined;
+  readonly application: string;
+  /** The start times of the statement and of the session, as `Signal.startedMs` expects them. */
+  readonly queryStartedMs: number;
+  readonly sessionStartedMs: number;
+}
+
+/** A lock that a session is waiting for. */
+export interface ContendedLock {
+  readonly table: string;
+  /** The locked row's key. Empty for a table lock, or if the viewer may not see the key. */
+  readonly row: string;
+  /** Process ids of the sessions that hold the lock. */
+  readonly holders: readonly number[];
+  readonly waiters: readonly number[];
+}
+
+/** Counts of `pg_stat_conflicts`. */
+export interface TableConflicts {
+  readonly database: string;
+  /** Empty if the table is unknown, or is a system catalog. */
+  readonly table: string;
+  readonly failures: number;
+  /** Automatic retries and replays. */
+  readonly retries: number;
+  readonly waits: number;
+  /** The time since a count last grew. */
+  readonly lastMs: number;
+}
+
+export interface StatementConflicts extends TableConflicts {
+  readonly user: string;
+  readonly query: string;
+}
+
+/** Cancels a session's statement, or ends the session. */
+export interface Signal {
+  readonly pid: number;
+  /** Ends the session, which rolls back its transaction. */
+  readonly terminate?: boolean | undefined;
+  /**
+   * The start of the statement to cancel or of the session to end, in Unix milliseconds. If set, nothing happens when
+   * another one has taken its place.
+   */
+  readonly startedMs?: number | undefined;
+}

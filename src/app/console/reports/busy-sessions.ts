@@ -1,0 +1,107 @@
+/**
+ * Lists busy sessions and the locks that they wait for, and signals a session. Sessions are read and signaled through
+ * SQL, so the viewer's privileges apply. Every user may see lock waits, as in `pg_locks`. Only superusers may see the
+ * keys of rows, as in `SHOW RANGES`.
+ */
+import { nodeOfProcess } from '../../pgwire/process-ids.ts';
+import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
+import type { Done } from '../api.ts';
+import { LISTED_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';
+import { Refusal } from '../calls.ts';
+import type { ActivityReport, BusySession, Signal } from './activity-types.ts';
+import type { Row, Viewer } from './viewer.ts';
+
+const QUERY_SHOWN_MAX = 2000;
+
+/** Converts a timestamp column to whole Unix milliseconds. */
+function unixMs(column: string): string {
+  return `floor(extract(epoch FROM ${column}) * 1000)`;
+}
+
+/** The sessions `involved` come first. They are listed even if they are idle, as the holder of an advisory lock is. */
+function sessionsQuery(involved: readonly number[]): string {
+  const isInvolved = `pid = ANY ('{${involved.join()}}'::int[])`;
+  return `
+    SELECT count(*) OVER (), pid, usename, datname, state, left(query, ${QUERY_SHOWN_MAX}), application_name,
+      ${unixMs('clock_timestamp()')}, ${unixMs('query_start')}, ${unixMs('xact_start')}, ${unixMs('backend_start')}
+    FROM pg_stat_activity WHERE (state <> 'idle' OR ${isInvolved}) AND pid <> pg_backend_pid()
+    ORDER BY ${isInvolved} DESC, least(xact_start, query_start) LIMIT ${SESSIONS_LISTED_MAX}`;
+}
+
+export async function busySessions(
+  viewer: Viewer,
+  inspector: SqlInspector,
+): Promise<Pick<ActivityReport, 'sessions' | 'busyCount' | 'locks'>> {
+  const waits = await inspector.waits();
+  const most = waits.toSorted((a, b) => b.waiters.length - a.waiters.length).slice(0, LISTED_MAX);
+  const holders = most.flatMap((wait) => wait.holders);
+  const involved = [...new Set([...holders, ...most.flatMap(({ waiters }) => waiters)])];
+  const sql = sessionsQuery(involved.slice(0, SESSIONS_LISTED_MAX));
+  const rows = (await viewer.rows('Sessions', sql)) ?? [];
+  const keys = most.map(({ key }) => key);
+  const names = await inspector.describeKeys(keys, viewer.signal);
+  const holdersByWaiter = new Map(
+    waits.flatMap((wait) => wait.waiters.map((pid) => [pid, wait.holders] as const)),
+  );
+  return {
+    sessions: rows.map((row) => sessionOf(row, holdersByWaiter)),
+    busyCount: Number(rows[0]?.[0] ?? 0),
+    locks: most.map(({ key, isOfTable, ...parties }) => {
+      const { table = '', row = '' } = names.get(key) ?? {};
+      return { table, row: viewer.isSuperuser && !isOfTable ? row : '', ...parties };
+    }),
+  };
+}
+
+function sessionOf(
+  [, id, user, database, state, query, application, now, queryStart, txnStart, start]: Row,
+  holdersByWaiter: ReadonlyMap<number, readonly number[]>,
+): BusySession {
+  const pid = Number(id);
+  const since = (ms: string | null | undefined): number => Math.max(0, Number(now) - Number(ms));
+  return {
+    pid,
+    node: nodeOfProcess(pid),
+    user: user ?? '',
+    database: database ?? '',
+    blockedBy: holdersByWaiter.get(pid)?.filter((holder) => holder !== pid) ?? [],
+    activity:
+      typeof state === 'string'
+        ? {
+            state,
+            query: query ?? '',
+            ms: since(queryStart),
+            transactionMs: txnStart === null ? undefined : since(txnStart),
+            application: application ?? '',
+            queryStartedMs: Number(queryStart),
+            sessionStartedMs: Number(start),
+          }
+        : undefined,
+  };
+}
+
+/** Rejects with `Refusal` if the viewer may not signal the session, or if its target is gone. */
+export async function signalSession(
+  viewer: Viewer,
+  { pid, terminate = false, startedMs }: Signal,
+): Promise<Done> {
+  const call = `SELECT pg_${terminate ? 'terminate' : 'cancel'}_backend(${pid})`;
+  const isSame = terminate
+    ? `${unixMs('backend_start')} = ${startedMs}`
+    : `${unixMs('query_start')} = ${startedMs} AND state = 'active'`;
+  // A member of pg_signal_backend may signal sessions whose start times are hidden from it.
+  const guard = `FROM pg_stat_activity WHERE pid = ${pid} AND coalesce(${isSame}, true)`;
+  const rows = await viewer.rows(
+    `session ${pid}`,
+    startedMs === undefined ? call : `${call} ${guard}`,
+  );
+  if (rows === undefined) throw new Refusal(403, viewer.problems.join('; '));
+  if (rows.length === 0 && !terminate)
+    throw new Refusal(404, `that statement of session ${pid} has already ended`);
+  if (rows[0]?.[0] !== 't') throw new Refusal(404, `session ${pid} does not exist`);
+  return {
+    text: terminate
+      ? `Session ${pid} is being ended, and its transaction rolls back.`
+      : `The statement of session ${pid} is being canceled.`,
+  };
+}
