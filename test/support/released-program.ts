@@ -21,8 +21,13 @@ export function releasedProgram(commit: string): string | undefined {
   fs.mkdirSync(path.dirname(dir), { recursive: true });
   const made = fs.mkdtempSync(`${dir}-`);
   execFileSync('tar', ['-x', '-C', made], { input: source });
-  const compiler = path.join(ROOT, 'node_modules/typescript/bin/tsc');
-  execFileSync(process.execPath, [compiler, '-p', path.join(made, 'tsconfig.build.json')]);
+  const compiler = path.join(ROOT, 'node_modules/typescript-native/bin/tsc');
+  execFileSync(process.execPath, [
+    compiler,
+    '--noCheck',
+    '-p',
+    path.join(made, 'tsconfig.build.json'),
+  ]);
   fs.rmSync(dir, { recursive: true, force: true });
   fs.renameSync(made, dir);
   return main;
