@@ -1,6 +1,7 @@
 /** Declares the calls with which a node's console collects the state of all nodes. */
 import { call } from '../../../cluster/transport/peer-message.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
+import type { RecentError } from '../pgwire/client-statistics.ts';
 import type { Reading } from './cluster-metrics.ts';
 import type { NodeReport, RangeSelection } from './cluster-snapshot.ts';
 import type { LedRange } from './reports/report.ts';
@@ -17,6 +18,12 @@ export const CONSOLE_MESSAGES = {
     ...COMMON,
     name: 'console.reading',
     purpose: "Report the node's metrics.",
+  }),
+  errors: call<null, readonly RecentError[]>({
+    ...COMMON,
+    since: 4,
+    name: 'console.errors',
+    purpose: "List the errors that the node's SQL clients have recently received.",
   }),
   feeds: call<null, readonly FeedStatus[]>({
     ...COMMON,

@@ -60,6 +60,7 @@ export class NodeConsole {
     const { transport } = node;
     transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
     transport.register(CONSOLE_MESSAGES.reading, () => this.reading());
+    transport.register(CONSOLE_MESSAGES.errors, () => node.recentErrors());
     transport.register(CONSOLE_MESSAGES.feeds, () => node.kv.openFeeds());
     transport.register(CONSOLE_MESSAGES.ranges, () => this.#ledRanges());
     this.#overview = new Overview({
@@ -81,6 +82,7 @@ export class NodeConsole {
         notableRanges: () => this.#notableRanges(),
         backupJobs: () => node.backups?.monitor.jobs(),
         keptHistory: () => node.space.monitor.list(),
+        recentErrors: () => this.#askEach(CONSOLE_MESSAGES.errors),
         feeds: () => this.#askEach(CONSOLE_MESSAGES.feeds),
       },
     });

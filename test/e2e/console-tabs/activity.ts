@@ -25,6 +25,7 @@ export function testActivityTab(shared: () => SharedConsole): void {
     await tab.go('Activity');
     const byTable = tab.panel('Conflicts by table').getByRole('row', { name: `busy ${MARKUP}` });
     expect(await byTable.locator('[data-name=failures]').innerText()).toBe('1');
+    await tab.panel('Errors').getByText('40001 serialization conflict').first().waitFor();
     await tab.panel('Conflicts by statement').getByText('WHERE owner = $1').waitFor();
   });
 

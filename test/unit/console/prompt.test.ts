@@ -42,6 +42,12 @@ const BACKUP_JOB: BackupJob = {
   totalBytes: 0,
   error: 'the disk is full',
 };
+const RECENT_ERRORS = [
+  { sqlState: '23505', user: 'ann', database: 'db', isLogin: false, count: 3, ageMs: 5 },
+  { sqlState: '23505', user: 'ann', database: 'db', isLogin: false, count: 9, ageMs: 4_000_000 },
+  { sqlState: '28P01', user: 'ann', database: 'db', isLogin: true, count: 2, ageMs: 5 },
+  { sqlState: '42601', user: 'root', database: 'db', isLogin: false, count: 1, ageMs: 5 },
+];
 const RULES = `
 host    all      postgres 127.0.0.1/32 trust
 host    all      all      127.0.0.1/32 scram-sha-256
@@ -104,6 +110,7 @@ beforeAll(async () => {
         Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
       backupJobs: () => [BACKUP_JOB],
       keptHistory: () => [],
+      recentErrors: () => Promise.resolve([1, 2].map((node) => ({ node, answer: RECENT_ERRORS }))),
       feeds: () =>
         Promise.resolve([
           { node: 1, answer: [] },
@@ -429,6 +436,19 @@ describe('a session', () => {
     expect(await ann!.ask('cancel-other', end)).toBe(403);
     await root!.ask('cancel-other', end);
     expect((await deleted).results[0]?.tag).toBe('DELETE 1');
+  });
+
+  it("adds up the errors of the last hour, and shows other roles' errors only to monitors", async () => {
+    const seenBy = async (user: string) => {
+      const report = await (
+        await open({ user, password: 'x' })
+      ).ask('report', { name: 'activity' });
+      return (report as ReportAnswer<'activity'>).errors.map(
+        (each) => `${each.sqlState} ${each.count}`,
+      );
+    };
+    expect(await seenBy('ann')).toEqual(['23505 6']);
+    expect(await seenBy('watcher')).toEqual(['23505 6', '28P01 4', '42601 2']);
   });
 
   it('shows backups to monitors, their errors to superusers, and names the nodes that did not answer', async () => {

@@ -2,6 +2,7 @@
 import { LISTED_MAX } from '../bounds.ts';
 import type { ActivityReport, StatementConflicts, TableConflicts } from './activity-types.ts';
 import { busySessions } from './busy-sessions.ts';
+import { clientErrors } from './client-errors.ts';
 import type { ReportPorts } from './report.ts';
 import type { Row, Viewer } from './viewer.ts';
 
@@ -13,9 +14,15 @@ const CONFLICTS = `
   WHERE queryid IS NOT NULL`;
 
 export async function activityReport(viewer: Viewer, ports: ReportPorts): Promise<ActivityReport> {
+  const errors = await clientErrors(viewer, ports);
   const sessions = await busySessions(viewer, ports.inspector);
   const conflicts = ((await viewer.rows('Conflicts', CONFLICTS)) ?? []).map(conflictsOf);
-  return { ...sessions, conflicts: worst(conflicts), conflictsByTable: worst(byTable(conflicts)) };
+  return {
+    errors: notable(errors, (a, b) => b.count - a.count),
+    ...sessions,
+    conflicts: notable(conflicts, worstFirst),
+    conflictsByTable: notable(byTable(conflicts), worstFirst),
+  };
 }
 
 function conflictsOf([database, user, query, schema, table, ...numbers]: Row): StatementConflicts {
@@ -49,10 +56,17 @@ function byTable(all: readonly StatementConflicts[]): readonly TableConflicts[] 
   return [...sums.values()];
 }
 
-/** Keeps those with the most failures, and the most recent ones, which old counts would otherwise hide. */
-function worst<Item extends TableConflicts>(all: readonly Item[]): readonly Item[] {
+function worstFirst(a: TableConflicts, b: TableConflicts): number {
+  return b.failures - a.failures || b.retries - a.retries;
+}
+
+/** Sorts the items and keeps the first ones, together with the most recent ones, which old counts would hide. */
+function notable<Item extends { readonly lastMs: number }>(
+  all: readonly Item[],
+  compare: (a: Item, b: Item) => number,
+): readonly Item[] {
   const recent = all.toSorted((a, b) => a.lastMs - b.lastMs).slice(0, LISTED_MAX / 2);
-  const failing = all.toSorted((a, b) => b.failures - a.failures || b.retries - a.retries);
-  const kept = new Set([...new Set([...recent, ...failing])].slice(0, LISTED_MAX));
-  return failing.filter((each) => kept.has(each));
+  const sorted = all.toSorted(compare);
+  const kept = new Set([...new Set([...recent, ...sorted])].slice(0, LISTED_MAX));
+  return sorted.filter((each) => kept.has(each));
 }

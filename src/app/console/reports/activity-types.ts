@@ -1,6 +1,8 @@
 /** The data of the Activity tab. The browser code imports this file too. */
 
 export interface ActivityReport {
+  /** The most frequent and the most recent errors of the last hour. */
+  readonly errors: readonly ClientErrors[];
   /** The sessions that hold or wait for a contended lock, and the other ones that have been busy for longest. */
   readonly sessions: readonly BusySession[];
   /** The number of busy sessions that the viewer may see, including those that are not listed. */
@@ -9,6 +11,19 @@ export interface ActivityReport {
   /** The conflicts with the most failures. */
   readonly conflicts: readonly StatementConflicts[];
   readonly conflictsByTable: readonly TableConflicts[];
+}
+
+/** Errors that reached SQL clients, with the same SQLSTATE, user and database. */
+export interface ClientErrors {
+  readonly sqlState: string;
+  readonly user: string;
+  readonly database: string;
+  /** True if the errors ended a login. The names are then only what the client claimed. */
+  readonly isLogin: boolean;
+  readonly nodes: readonly number[];
+  readonly count: number;
+  /** The time since the last of them. */
+  readonly lastMs: number;
 }
 
 export interface BusySession {

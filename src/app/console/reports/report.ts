@@ -2,6 +2,7 @@
 import type { FeedStatus, KeptHistory } from '../../../base/kv/feed-status.ts';
 import type { Key } from '../../../base/span.ts';
 import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
+import type { RecentError } from '../../pgwire/client-statistics.ts';
 import type { BackupJob, RangeLoad } from '../api.ts';
 import type { Viewer } from './viewer.ts';
 
@@ -22,6 +23,7 @@ export interface ReportPorts {
   readonly notableRanges: () => Promise<readonly LedRange[]>;
   readonly backupJobs: () => readonly BackupJob[] | undefined;
   readonly keptHistory: () => readonly KeptHistory[];
+  readonly recentErrors: () => Promise<readonly NodeAnswer<readonly RecentError[]>[]>;
   readonly feeds: () => Promise<readonly NodeAnswer<readonly FeedStatus[]>[]>;
 }
 

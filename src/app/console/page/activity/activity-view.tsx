@@ -8,6 +8,7 @@ import type { ViewProps } from '../view-props.ts';
 import { ConflictLists } from './conflict-lists.tsx';
 import type { Contended } from './contention.ts';
 import { withSample } from './contention.ts';
+import { ErrorLists } from './error-lists.tsx';
 import { ContentionList, LockWaitList, SessionList } from './session-lists.tsx';
 
 const EVERY_MS = 2000;
@@ -38,6 +39,7 @@ export function ActivityView(view: ViewProps) {
           </p>
           <LockWaitList activity={activity} onSignal={onSignal} />
           <SessionList activity={activity} onSignal={onSignal} />
+          <ErrorLists activity={activity} />
           <ConflictLists activity={activity} />
           <ContentionList contended={contended} />
         </>
