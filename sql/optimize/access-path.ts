@@ -714,6 +714,8 @@ function fetchCost(scan: ScanRel, { columns }: IndexDescriptor): number {
 }
 
 function fractionOfKey(scan: ScanRel, id: ColumnId, part: KeyPart): number {
+  // The virtual column of an indexed expression has a negative id, and no statistics.
+  if (id < 0) return Math.min(1, countOf(part) * EQUAL_FRACTION);
   if (part.isArray) return countOf(part) / (distinctIn(scan, [id]) ?? 1);
   return Math.min(1, fractionOfValues(scan, id, part.values));
 }
