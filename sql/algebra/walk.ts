@@ -193,6 +193,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_blocking_pids',
   'pg_cancel_backend',
   'pg_stat_reset_conflicts',
+  'pg_stat_reset_queries',
   'pg_stat_statements_reset',
   'pg_terminate_backend',
   'pg_sleep_for',

@@ -18,6 +18,7 @@ import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from './time-slice.ts';
 import type { Narrow } from './vectors/selection.ts';
 import { largeCallCount } from '../compile/large-call-count.ts';
+import type { ScanTally } from './scan-tally.ts';
 
 export type Batch = Row[];
 
@@ -66,6 +67,8 @@ export interface ExecPorts extends MemoryPorts {
   pause(): MaybePromise<void>;
   /** The session's time slice. If undefined, only the row count determines when to yield. */
   readonly slice?: Pick<TimeSlice, 'spentMs'> | undefined;
+  /** Counts the table rows that the statement reads. Undefined if no statistics are collected for it. */
+  readonly tally?: ScanTally | undefined;
 }
 
 const PAUSE_ROWS = 5000;

@@ -1,5 +1,5 @@
 /**
- * Normalizes a statement for `pg_stat_statements` by replacing its constants. It works on tokens alone. Two statements
+ * Normalizes a statement for the statistics by replacing its constants. It works on tokens alone. Two statements
  * have the same shape if they differ only in constants, whitespace, comments and the case of unquoted words.
  */
 import { scan } from './lexer/scanner.ts';
@@ -32,12 +32,48 @@ const BEFORE_OPERAND = /^([(,[]|[-+*/<>=]+|select|where|and|or|when|then|else|be
 
 export function shapeOf(text: string): StatementShape {
   const tokens = scan(text).filter(({ tokenType }) => tokenType !== T.Semicolon);
+  return shapeWithout(text, tokens, constantsIn(tokens));
+}
+
+/**
+ * Normalizes a utility statement, which may contain a password or a key. Its comments are removed too, and so are the
+ * unquoted values of custom settings, as in `SET app.token = abc`.
+ */
+export function utilityShapeOf(written: string): StatementShape {
+  let text = '';
+  let at = 0;
+  for (const { startOffset, image } of scan(written)) {
+    const gap = written.slice(at, startOffset);
+    text += (gap.trim() === '' ? gap : ' ') + image;
+    at = startOffset + image.length;
+  }
+  const tokens = scan(text);
+  const places = new Set(constantsIn(tokens));
+  let state: 'other' | 'name' | 'custom name' | 'value' = 'other';
+  for (const [i, { tokenType, image }] of tokens.entries()) {
+    const isAssignment = tokenType === K.to || tokenType === T.Equals;
+    if (tokenType === T.Semicolon) state = 'other';
+    else if (state === 'value') {
+      if (tokenType !== T.Comma) places.add(i);
+      if (tokenType !== T.Comma && tokens[i + 1]?.tokenType !== T.Comma) state = 'other';
+    } else if (tokenType === K.set) state = 'name';
+    else if (state === 'name' && image.includes('.')) state = 'custom name';
+    else if (isAssignment) state = state === 'custom name' ? 'value' : 'other';
+  }
+  return shapeWithout(text, tokens, places);
+}
+
+/** `places` has the indexes of the tokens to replace. */
+function shapeWithout(
+  text: string,
+  tokens: readonly SqlToken[],
+  places: ReadonlySet<number>,
+): StatementShape {
   const parameters = tokens.filter(({ tokenType }) => tokenType === T.Parameter);
   let count = parameters.reduce((last, { image }) => Math.max(last, Number(image.slice(1))), 0);
   const words: string[] = [];
   let shown = '';
   let at = tokens[0]?.startOffset ?? 0;
-  const places = constantsIn(tokens);
   for (const [i, token] of tokens.entries()) {
     const isSign = token.image === '-' && places.has(i + 1) && isSignAt(tokens, i);
     if (isSign) continue;

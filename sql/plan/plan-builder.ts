@@ -93,7 +93,7 @@ import {
   compileSetCalls,
 } from './build/row-sources.ts';
 import { setAsJoin } from './build/repeated-joins.ts';
-import { formatScalar, formatSortKey } from './explain/format-scalar.ts';
+import { formatScalar, formatSortKey, markedConstant } from './explain/format-scalar.ts';
 import { compileSortKeys } from './build/sort-keys.ts';
 import type { InheritanceBuilder } from './build/build-inheritance.ts';
 import { buildInheritanceScan } from './build/build-inheritance.ts';
@@ -104,6 +104,10 @@ import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
 import type { RowGoal } from './row-goal.ts';
 import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
 import { FILTER_FRACTION } from '../optimize/estimate.ts';
+import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
+import type { Advisors } from './build/note-scan-uses.ts';
+import { noteExtremes, noteSort } from './build/note-scan-uses.ts';
+import { IndexAdvisor } from './scans/index-advisor.ts';
 
 /**
  * Counts, for each sort, how often its input was planned in the hope of getting ordered rows and turned out unordered.
@@ -127,6 +131,7 @@ interface Needs {
 
 interface PlanSummary {
   readonly scans: ScanNode[];
+  readonly advisors: Advisors;
   /** Plans of the CTEs that are not inlined, by CTE id. */
   readonly shared: Map<number, SharedPlan>;
   readonly working: Map<number, object>;
@@ -168,6 +173,7 @@ export class PlanBuilder {
     outer?: OuterColumns,
     found: PlanSummary = {
       scans: [],
+      advisors: new Map(),
       shared: new Map(),
       working: new Map(),
       countParameters: [],
@@ -242,10 +248,11 @@ export class PlanBuilder {
    */
   #explainable(rel: Rel, node: PlanNode, first: number): PlanNode {
     const { instruments } = this.#parts;
-    if (instruments === undefined) return node;
+    if (instruments === undefined && this.subqueries.length <= first) return node;
+    const subplans = [...(node.subplans ?? []), ...this.subqueries.splice(first)];
+    if (instruments === undefined) return { ...node, subplans };
     const given = outputColumns(rel).filter(({ id }) => node.columns.includes(id));
     const width = widthOf(given.map(({ type }) => type));
-    const subplans = [...(node.subplans ?? []), ...this.subqueries.splice(first)];
     return measured({ ...node, width, subplans }, instruments);
   }
 
@@ -319,8 +326,14 @@ export class PlanBuilder {
     const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids, planned);
     const first = this.subqueries.length;
     const watched = (part: PlanNode): PlanNode => this.#explainable(rel, part, Infinity);
+    const advisor = new IndexAdvisor(rel, conjuncts);
+    this.found.advisors.set(rel.keyColumn.id, advisor);
     const scanOne: InheritanceBuilder['scanOne'] = (scan, conditions, wanted) => {
-      const node = buildScan(scan, conditions, wanted, { makeEnv, watched });
+      // An index of a partitioned table covers its partitions, but that of an inheritance parent covers no child.
+      const isCovered = scan.table === rel.table || isPartitioned(rel.table);
+      const site = isCovered ? advisor : new IndexAdvisor(scan, conditions);
+      site.tables++;
+      const node = buildScan(scan, conditions, wanted, { makeEnv, watched, site });
       this.found.scans.push(node);
       return node;
     };
@@ -492,9 +505,10 @@ export class PlanBuilder {
   #aggregate(rel: AggregateRel, needs: Needs): PlanNode {
     const ready = precomputed(rel, this.#newId);
     const extremes = readExtremes(ready);
-    return extremes === undefined
-      ? buildAggregate(this, ready, needs, this.#newId)
-      : this.#build(extremes, needs);
+    if (extremes !== undefined) return this.#build(extremes, needs);
+    const node = buildAggregate(this, ready, needs, this.#newId);
+    noteExtremes(this.found.advisors, ready);
+    return node;
   }
 
   #distinct(rel: DistinctRel, needs: Needs): PlanNode {
@@ -600,6 +614,7 @@ export class PlanBuilder {
     }
     // A limit must not be pushed below a sort.
     const all = this.#build(rel.input, { columns, limit: Infinity, cutoff });
+    noteSort(this.found.advisors, rel.input, order);
     const made: ProjectItem[] = [];
     const localKeys = rel.keys.map((key) => {
       if (!mayOffload([key.expr])) return key;
@@ -619,7 +634,7 @@ export class PlanBuilder {
       cost: sortCost(limit),
       details: [
         `Sort Key: ${rel.keys.map(formatSortKey).join(', ')}`,
-        ...(limit === undefined ? [] : [`First: ${limit}`]),
+        ...(limit === undefined ? [] : [`First: ${markedConstant(String(limit))}`]),
       ],
       children: [all],
       open: (frame) => {

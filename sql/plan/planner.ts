@@ -56,7 +56,7 @@ import type { Frame } from './frame.ts';
 import { pointFrame, rootFrame } from './frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
-import { explained } from './explain/explained.ts';
+import { PlanOutline, explained } from './explain/explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
 import { counterPlanOf } from './points/point-counter.ts';
 import type { PointSource } from './points/point-plan.ts';
@@ -226,6 +226,7 @@ function* planQuery(
           : openQuery(opened, project, execution),
       ),
     explain: (how) => explained(node, how),
+    outline: new PlanOutline(node),
   };
 }
 
@@ -430,6 +431,7 @@ function* planChange(
   const { buffered } = node;
   const changesSettings = someInRel(rel, isSettingChange);
   const rows = returning === undefined ? 0 : node.source.rows;
+  const root = { ...node, rows, subplans, children: [node.source] };
   return {
     columns: returning === undefined ? undefined : returningColumns(returning),
     parameterTypes: ctx.parameters.finish(),
@@ -461,7 +463,8 @@ function* planChange(
       checkingViews(ctx, execution, () =>
         openChange(node, change.kind, execution, changes ? shared.values() : undefined),
       ),
-    explain: (how) => explained({ ...node, rows, subplans, children: [node.source] }, how),
+    explain: (how) => explained(root, how),
+    outline: new PlanOutline(root),
   };
 }
 

@@ -10,7 +10,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { Work } from '../../src/base/work.ts';
 import type { SchemaExpressions } from './schema-expressions.ts';
-import type { ExplainRenderOptions } from './explain/explained.ts';
+import type { ExplainRenderOptions, PlanOutline } from './explain/explained.ts';
 import type { Instruments } from './explain/measured-node.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { CheckDescriptor, TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
@@ -174,6 +174,7 @@ export interface Plan {
   readonly rowWrite: PlannedWrite | undefined;
   /** Returns the EXPLAIN output, one string per result row. */
   explain(how: ExplainRenderOptions): readonly string[];
+  readonly outline: PlanOutline;
 }
 
 /** Evaluates a standalone expression, such as a column default, a SPLIT AT value or an EXECUTE argument. */

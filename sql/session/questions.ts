@@ -10,7 +10,12 @@ import type {
 } from './sequences/sequence-questions.ts';
 import type { ReserveQuestion } from './sequences/sequence-reserves.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
-import type { NodeStatementStats, StatementStatsFilter } from './stats/statement-stats.ts';
+import type { OlderStatementStats } from './stats/older-statement-stats.ts';
+import type {
+  NodeStatementStats,
+  StatementSelection,
+  StatementStatsFilter,
+} from './stats/statement-stats.ts';
 
 function question<Request extends object, Reply>(
   declared: PeerQuestion<Request, Reply>,
@@ -29,9 +34,14 @@ export const QUESTIONS = {
     since: 2,
     purpose: 'Cancel or terminate a session.',
   }),
-  statements: question<object, NodeStatementStats>({
+  // Release 3 neither sends nor understands `selection`, and exchanges the older form.
+  statements: question<
+    { readonly selection?: StatementSelection },
+    NodeStatementStats | OlderStatementStats
+  >({
     kind: 'statements',
     since: 3,
+    timeoutMs: 1500,
     purpose: 'Report statement statistics.',
   }),
   resetStatements: question<{ readonly place: StatementStatsFilter }, true>({

@@ -68,7 +68,7 @@ import { checkTokensWhileIdle } from './coord/idle-token-check.ts';
 import { blameStaleToken } from './coord/stale-tokens.ts';
 import { attachAdvisor } from './conflicts/statement-advisor.ts';
 import { Yielder } from '../exec/operator.ts';
-import { recordJob, msSince } from './stats/record-statement.ts';
+import { rowsOfTag } from './stats/statement-tracker.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
 import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
@@ -346,6 +346,7 @@ export class QuorateSession implements Session {
   #end(): void {
     this.#stopPointTimer();
     this.#isRunning = false;
+    this.#ctx.tracker.discard();
     this.#replayer.unit = undefined;
     this.#replayer.isFirstOfMessage = false;
     this.#ctx.renewSignal();
@@ -355,6 +356,7 @@ export class QuorateSession implements Session {
   /** Updates the session's state after a failure, and returns the error to report to the client. */
   #failureOf(error: unknown): unknown {
     const failure = this.#translate(error);
+    this.#ctx.tracker.fail(failure);
     this.#onFailure(failure);
     if (!isSerializationFailure(failure)) return failure;
     recordConflict(this.#ctx, 'failures', failure);
@@ -514,7 +516,7 @@ export class QuorateSession implements Session {
     const statement = new BlockStatement(ctx.settings.config.clientUser, job.text, start, end);
     ctx.statement = statement;
     const timer = this.#startTimer();
-    const startMs = ctx.shared.statementCounts.isOn ? msSince(ctx, 0) : undefined;
+    if (traits.isTracked) beginTracking(ctx, job);
     try {
       const isAutocommit = mode.isAlone && ctx.block === undefined;
       const tag = yield* isAutocommit
@@ -530,9 +532,8 @@ export class QuorateSession implements Session {
           yield* commitBlock(ctx);
         }
       }
-      if (startMs !== undefined) {
-        recordJob(ctx, job, { tag, maxRows: mode.maxRows, ms: msSince(ctx, startMs) });
-      }
+      if (tag !== undefined) ctx.tracker.finish(rowsOfTag(tag));
+      else if (job.portal !== undefined) ctx.tracker.suspend(job.portal, mode.maxRows);
       if (tag !== undefined) mode.sink.complete(tag);
     } finally {
       timer?.cancel();
@@ -584,7 +585,9 @@ export class QuorateSession implements Session {
   *#endImplicit(): Steps<void> {
     // Declared cursors stay open here, because those declared WITH HOLD must outlive the commit.
     this.#ctx.portals.closeIdle(({ declared }) => declared === undefined);
-    const { block } = this.#ctx;
+    const { block, tracker } = this.#ctx;
+    // This commit has no statement, so only a failure is counted.
+    tracker.begin('COMMIT', undefined);
     if (block?.abortedBy !== undefined) throw block.abortedBy;
     if (block?.isFailed === true) abandonBlock(this.#ctx);
     else yield* commitBlock(this.#ctx);
@@ -648,6 +651,16 @@ export class QuorateSession implements Session {
   #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => this.#ctx.shared.env.scheduler.defer(resolve));
   }
+}
+
+/** EXECUTE counts for the prepared statement. A portal counts once, however often it is executed. */
+function beginTracking({ prepared, tracker }: SessionState, job: Job): void {
+  const { statement } = job.parsed;
+  const { text, parsed } =
+    (statement.kind === 'execute' ? prepared.get(statement.name) : undefined) ?? job;
+  if (job.portal?.isDone === true) return;
+  tracker.begin(text, parsed);
+  if (job.portal?.rows !== undefined) tracker.resume(job.portal);
 }
 
 function* failing(error: unknown): Steps<void> {

@@ -33,7 +33,6 @@ async function playTour(demo: DemoConsole): Promise<void> {
 
 async function operate(demo: DemoConsole): Promise<void> {
   const tab = await demo.open({ colorScheme: 'light', viewport: { width: 1200, height: 600 } });
-  await tab.ask('CREATE EXTENSION pg_stat_statements');
   await tab.ask('CREATE TABLE accounts (id int PRIMARY KEY, money int)');
   await tab.ask(`INSERT INTO accounts SELECT generate_series(1, ${ACCOUNTS}), 100`);
   await tab.ask(`ALTER TABLE accounts SPLIT AT VALUES (1), (${ACCOUNTS / 2})`);

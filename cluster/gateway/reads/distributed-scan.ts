@@ -152,9 +152,9 @@ export class DistributedScan implements ScanPieces {
     this.#wake?.();
   }
 
-  #take(lane: Lane, part: Part, { bytes, resume }: StepAnswer): void {
+  #take(lane: Lane, part: Part, { bytes, rows, resume }: StepAnswer): void {
     const { end } = must(part.left);
-    part.pieces.push({ kind: 'answer', bytes });
+    part.pieces.push({ kind: 'answer', bytes, rows });
     this.#aheadBytes += bytes.length;
     part.left = resume !== null && resume < end ? { start: resume, end } : undefined;
     if (part.left === undefined) lane.parts.pop();

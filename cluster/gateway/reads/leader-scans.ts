@@ -77,10 +77,10 @@ export class LeaderScans {
     this.#steps++;
     cancellation.onCancel(onCancel);
     try {
-      const bytes = await runner(step.program, rows, abort.signal);
-      if (bytes === undefined || bytes.length > ANSWER_BYTES_MAX) return null;
+      const result = await runner(step.program, rows, abort.signal);
+      if (result === undefined || result.bytes.length > ANSWER_BYTES_MAX) return null;
       this.#env.counters.scanSteps++;
-      return { bytes, readBytes: rows.readBytes, resume: rows.resume };
+      return { ...result, readBytes: rows.readBytes, resume: rows.resume };
     } catch (error) {
       if (error instanceof KvError) return null;
       throw error;

@@ -2,6 +2,7 @@
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { TableFence } from '../../../src/base/kv/kv-client.ts';
+import type { ScannedRows } from '../../../src/base/kv/scan-programs.ts';
 
 export interface ScanStep {
   readonly program: Uint8Array;
@@ -15,6 +16,8 @@ export interface ScanStep {
 export interface StepAnswer {
   readonly bytes: Uint8Array;
   readonly readBytes: number;
+  /** Older releases omit it. */
+  readonly rows?: ScannedRows;
   /** The key at which the next step starts, or null if the span is finished. */
   readonly resume: Key | null;
 }

@@ -87,7 +87,7 @@ export interface Database {
   readonly allowsConnections: boolean;
   /** The database's maximum number of connections, or -1 if only the node's limit applies. */
   readonly connectionLimit: number;
-  /** True if the pg_stat_statements extension is installed in the database. */
+  /** True if the pg_stat_statements extension is installed in the database. Only release 3 reads it. */
   readonly countsStatements?: boolean | undefined;
   /** True if the coord extension is installed in the database. */
   readonly hasCoord?: boolean | undefined;
@@ -201,6 +201,7 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),
   forSuperusers('pg_stat_reset_conflicts()'),
+  forSuperusers('pg_stat_reset_queries()'),
   forSuperusers('quorate_check_catalog()'),
   ...['', '26', '26,26', '26,26,20'].map((types) =>
     forSuperusers(`pg_stat_statements_reset(${types})`),

@@ -118,6 +118,9 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
   pg_prepared_statements: allOf('pg_prepared_statement'),
   pg_settings: allOf('pg_show_all_settings'),
   pg_stat_conflicts: allOf('pg_stat_get_conflicts'),
+  pg_stat_queries: allOf('pg_stat_get_queries'),
+  pg_stat_index_suggestions: allOf('pg_stat_get_index_suggestions'),
+  pg_stat_query_nodes: allOf('pg_stat_get_query_nodes'),
   pg_timezone_abbrevs: allOf('pg_timezone_abbrevs'),
   pg_timezone_names: allOf('pg_timezone_names'),
   pg_stat_activity: {

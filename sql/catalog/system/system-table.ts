@@ -34,6 +34,21 @@ const OWN_VIEWS: readonly Listed[] = [
     oid: 12900,
     columns: serverSetColumns('pg_stat_get_conflicts').join(' '),
   },
+  {
+    name: 'pg_stat_queries',
+    oid: 12910,
+    columns: serverSetColumns('pg_stat_get_queries').join(' '),
+  },
+  {
+    name: 'pg_stat_index_suggestions',
+    oid: 12914,
+    columns: serverSetColumns('pg_stat_get_index_suggestions').join(' '),
+  },
+  {
+    name: 'pg_stat_query_nodes',
+    oid: 12918,
+    columns: serverSetColumns('pg_stat_get_query_nodes').join(' '),
+  },
 ];
 
 interface Definition {

@@ -30,6 +30,10 @@ import type { FencedKey, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecsOf, leafFor } from '../tables/partition-routes.ts';
+import { ascendingKey, suggestIndex } from '../../catalog/tables/suggested-index.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import type { IndexAdvice, ScanCounts, ScanSite } from '../scan-tally.ts';
+import { SAVED_SHARE_MIN, SCAN_ROWS_MIN } from '../scan-tally.ts';
 
 /**
  * The target of a referencing row: the key of a unique index entry, or one of these cases.
@@ -47,7 +51,7 @@ interface Access {
   readonly places: readonly number[];
 }
 
-export class ForeignKeyLink {
+export class ForeignKeyLink implements ScanSite {
   readonly key: ForeignKeyDescriptor;
   readonly from: TableDescriptor;
   readonly to: TableDescriptor;
@@ -181,6 +185,17 @@ export class ForeignKeyLink {
   get secondaryIndex(): IndexCodec | undefined {
     const { index, codec } = this.#access ?? {};
     return index === this.from.primary ? undefined : codec;
+  }
+
+  /** Suggests an index on the referencing columns, if the searches for referencing rows discarded most rows. */
+  advise({ runs, read, passed }: ScanCounts): IndexAdvice | undefined {
+    const { from, key } = this;
+    if (read < SCAN_ROWS_MIN * Math.max(1, runs) || passed > read * (1 - SAVED_SHARE_MIN))
+      return undefined;
+    const mayUseIndex = this.#toReferenced.every((each) => each.isExact);
+    if (this.isCovered || !mayUseIndex || isTemporary(from)) return undefined;
+    const keys = key.columnIds.map((id) => ascendingKey(id));
+    return { indexes: [suggestIndex(from, keys)], rowsNeeded: passed };
   }
 
   /** Chooses the index of the referencing table that starts with the most foreign key columns. */

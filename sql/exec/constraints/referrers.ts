@@ -192,6 +192,7 @@ export class Referrers {
     limit?: 1,
   ): Steps<boolean> {
     const { ports, queue } = this.#context;
+    const [first] = this.#referencingTables.values();
     for (const holder of this.#referencingTables.values()) {
       const { link } = holder;
       const codec = codecOf(link.from);
@@ -201,18 +202,25 @@ export class Referrers {
       const options = limit !== undefined && usesIndex && link.isCovered ? { limit } : {};
       for (const span of distinct(spans)) {
         const cursor = ports.txn.scan(span, codec.fence, options);
+        const counts = { read: 0, found: 0 };
         try {
           for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
             for (const stored of isSecondary ? yield* this.#rowsOf(link, batch) : batch) {
               const row = codec.readRow(stored);
               const referenced = this.#referenceOf(holder, row);
               const isFound = referenced !== undefined && isWanted(referenced);
+              counts.read++;
+              if (isFound) counts.found++;
               if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
               if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
             }
           }
         } finally {
           cursor.close();
+          // All partitions count as one scan of the foreign key's table. An index would not replace a bulk scan.
+          const runs = holder === first ? 1 : 0;
+          const needed = rows.length <= SEARCHES_MAX ? counts.found : counts.read;
+          ports.tally?.add(this.#link, runs, counts.read, needed);
         }
         yield* queue.yielder.after(1);
       }

@@ -12,9 +12,11 @@ import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { readRow } from '../spill/datum-codec.ts';
 import { BatchMeter } from '../batch-meter.ts';
+import type { ScanSite, ScanTally } from '../scan-tally.ts';
 
 export interface GatherParts {
   readonly title: string;
+  readonly site: ScanSite;
   /** Starts the distributed scan. Called when the first rows are requested. */
   pieces(): MaybePromise<ScanPieces>;
   /** Runs the same plan fragment locally on `span`. */
@@ -26,6 +28,7 @@ export class GatherOperator implements Operator {
   readonly #parts: GatherParts;
   readonly #yielder: Yielder;
   readonly #meter: BatchMeter;
+  readonly #tally: ScanTally | undefined;
   #pieces: ScanPieces | undefined;
   /** The current piece is either a leader's encoded rows (`#answer`) or a local operator (`#local`). */
   #answer: ByteReader | undefined;
@@ -36,6 +39,7 @@ export class GatherOperator implements Operator {
     this.#parts = parts;
     this.#yielder = new Yielder(ports);
     this.#meter = new BatchMeter(ports);
+    this.#tally = ports.tally;
   }
 
   *next(): Steps<Batch | undefined> {
@@ -48,8 +52,11 @@ export class GatherOperator implements Operator {
       this.#local = undefined;
       const piece = yield* wait(this.#pieces.next());
       if (piece === undefined) return undefined;
-      if (piece.kind === 'answer') this.#answer = new ByteReader(piece.bytes);
-      else this.#local = this.#parts.open(piece.span);
+      if (piece.kind === 'span') this.#local = this.#parts.open(piece.span);
+      else {
+        this.#answer = new ByteReader(piece.bytes);
+        this.#tally?.add(this.#parts.site, 0, piece.rows?.read ?? 0, piece.rows?.passed ?? 0);
+      }
     }
   }
 

@@ -33,6 +33,7 @@ import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
 import { must } from '../../../src/base/assert.ts';
 import { BatchMeter } from '../batch-meter.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
+import type { ScanSite, ScanTally } from '../scan-tally.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export type RowSource = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
@@ -84,6 +85,8 @@ export interface ScanInput {
   readonly expectedRows?: number | undefined;
   /** The statement's transaction, if its snapshot may advance during the scan. */
   readonly txn?: Pick<KvTxn, 'snapshotTs'> | undefined;
+  /** Where the rows are counted. Absent if the scan returns index entries, whose rows another scan reads. */
+  readonly site?: ScanSite;
 }
 
 /**
@@ -122,12 +125,17 @@ export class ScanOperator implements Operator {
   /** Position of the next row to test among the rows being visited. The scan resumes here after an offloaded call. */
   #nextToVisit = 0;
   #isDone = false;
+  readonly #tally: ScanTally | undefined;
+  /** Rows that have passed the predicate since the last `#count`. */
+  #passed = 0;
+  #isCounted = false;
 
   constructor(spec: ScanSpec, input: ScanInput, ports: ExecPorts) {
     this.#spec = spec;
     this.#input = input;
     this.#yielder = new Yielder(ports);
     this.#meter = new BatchMeter(ports);
+    this.#tally = ports.tally;
   }
 
   *next(): Steps<Batch | undefined> {
@@ -140,8 +148,10 @@ export class ScanOperator implements Operator {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return undefined;
         yield* this.#visitRows(rows, (row) => batch.push(meter.add(row)));
+        this.#count(rows.length);
       } else {
         yield* this.#visitInParts(part, (row) => batch.push(meter.add(row.slice())));
+        this.#count(part.to - part.from);
       }
       if (batch.length > 0) return batch;
     }
@@ -154,8 +164,10 @@ export class ScanOperator implements Operator {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return;
         yield* this.#visitRows(rows, visit);
+        this.#count(rows.length);
       } else {
         yield* this.#visitInParts(part, visit, first);
+        this.#count(part.to - part.from);
       }
     }
   }
@@ -167,6 +179,15 @@ export class ScanOperator implements Operator {
     this.#unfetched = undefined;
     this.#cursor?.close();
     this.#cursor = undefined;
+  }
+
+  #count(read: number): void {
+    const { site, predicate } = this.#input;
+    const passed = predicate === undefined ? read : this.#passed;
+    if (site === undefined || read === 0) return;
+    this.#tally?.add(site, this.#isCounted ? 0 : 1, read, passed);
+    this.#passed = 0;
+    this.#isCounted = true;
   }
 
   get #mayHavePacked(): boolean {
@@ -297,7 +318,10 @@ export class ScanOperator implements Operator {
     }
     const show = (at: number): void => {
       const row = decodeRow(this.#spec, must(rows[at]));
-      if (predicate(row)) visit(row);
+      if (predicate(row)) {
+        this.#passed++;
+        visit(row);
+      }
       this.#nextToVisit = at + 1;
     };
     this.#nextToVisit = 0;
@@ -351,13 +375,14 @@ export class ScanOperator implements Operator {
       conditions: conditions?.() ?? [],
     };
     const { selection, conditions: own } = this.#selecting;
-    const narrows = first !== undefined && isTested ? [...own, first] : own;
     columns.enter(part, this.#mayOmitRows);
     return this.#visitInSubranges(part, (from, to) => {
       for (let at = from; at < to; at += SELECTION_ROWS) {
         const end = Math.min(to, at + SELECTION_ROWS);
         selection.select(part, at, end);
-        for (const narrow of narrows) if (selection.count > 0) narrow(selection);
+        for (const narrow of own) if (selection.count > 0) narrow(selection);
+        if (isTested) this.#passed += selection.count;
+        if (isTested && selection.count > 0) first?.(selection);
         selection.visit(show);
         this.#nextToVisit = end;
       }
@@ -371,7 +396,10 @@ export class ScanOperator implements Operator {
    */
   #onlyWhere(predicate: Predicate, visit: Visit): Visit {
     return (row) => {
-      if (predicate(row)) visit(row);
+      if (predicate(row)) {
+        this.#passed++;
+        visit(row);
+      }
       this.#nextToVisit++;
     };
   }
@@ -409,6 +437,7 @@ export class LockedPointsOperator implements Operator {
   readonly #written: RowKeySet | undefined;
   readonly #reads: KvReads | undefined;
   readonly #yielder: Yielder;
+  readonly #tally: ScanTally | undefined;
   #isDone = false;
 
   constructor(
@@ -418,6 +447,7 @@ export class LockedPointsOperator implements Operator {
     ports: ExecPorts,
   ) {
     this.#yielder = new Yielder(ports);
+    this.#tally = ports.tally;
     this.#spec = spec;
     this.#input = input;
     this.#txn = locking.txn;
@@ -451,6 +481,7 @@ export class LockedPointsOperator implements Operator {
       const isOwn = reads !== undefined && this.#txn.wrote(key);
       const value = isOwn ? yield* wait(reads.get(key, this.#spec.codec.fence)) : latest;
       if (value === undefined || this.#written?.has(key) === true) continue;
+      if (this.#tally !== undefined) this.#tally.rows++;
       const row = decodeRow(this.#spec, { key, value });
       if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
     }

@@ -22,6 +22,10 @@ const IO_AND_JIT_COLUMNS = `shared_blks_hit:int8 shared_blks_read:int8 shared_bl
   temp_blk_write_time:float8 wal_records:int8 wal_fpi:int8 wal_bytes:numeric jit_functions:int8
   jit_generation_time:float8 jit_inlining_count:int8 jit_inlining_time:float8 jit_optimization_count:int8
   jit_optimization_time:float8 jit_emission_count:int8 jit_emission_time:float8`;
+/** Columns that pg_stat_queries has both in total and for the recent window. */
+const RUN_COLUMNS =
+  `calls:int8 failures:int8 total_time:float8 p50_time:float8 p95_time:float8 p99_time:float8
+  max_time:float8 rows:int8 rows_read:int8`.split(/\s+/);
 /** Columns of pg_stat_statements that are always 0. */
 export const UNTRACKED_COLUMNS: readonly string[] =
   `${PLANNING_COLUMNS} ${IO_AND_JIT_COLUMNS}`.split(/\s+/);
@@ -66,8 +70,17 @@ pg_stat_get_conflicts
   replays:int8 reservation_waits:int8 last_event:timestamptz
 pg_stat_get_database_sizes
   datid:oid datname:name bytes:int8
+pg_stat_get_index_suggestions
+  userid:oid dbid:oid queryid:int8 query:text relid:oid schemaname:name relname:name command:text calls:int8
+  total_time:float8 rows_read:int8 rows_needed:int8 last_call:timestamptz
 pg_stat_get_progress_info
   pid:int4 datid:oid relid:oid ${progressColumns()}
+pg_stat_get_queries
+  userid:oid dbid:oid toplevel:bool queryid:int8 query:text ${RUN_COLUMNS.join(' ')}
+  ${RUN_COLUMNS.map((column) => `recent_${column}`).join(' ')}
+  last_call:timestamptz last_failure:timestamptz last_sqlstate:text plan:text plan_changed:timestamptz
+pg_stat_get_query_nodes
+  node_id:int4 state:text evictions:int8 stats_reset:timestamptz
 pg_stat_get_table_upkeep
   relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
   analyze_count:int8 autoanalyze_count:int8

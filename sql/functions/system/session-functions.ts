@@ -152,15 +152,17 @@ const SESSION: readonly FunctionEntry[] = [
     (pid, ctx) => listArray(ctx.blockingPids(pid)),
     VOLATILE,
   ),
-  entry(
-    'pg_stat_reset_conflicts',
-    [],
-    VOID,
-    (ctx) => {
-      ctx.serverRows('pg_stat_reset_conflicts');
-      return '';
-    },
-    VOLATILE,
+  ...['pg_stat_reset_conflicts', 'pg_stat_reset_queries'].map((name) =>
+    entry(
+      name,
+      [],
+      VOID,
+      (ctx) => {
+        ctx.serverRows(name);
+        return '';
+      },
+      VOLATILE,
+    ),
   ),
   entry(
     'pg_cancel_backend',

@@ -1,6 +1,6 @@
 /**
  * Installs and removes the pg_stat_statements extension. Besides its functions it has two views, and a flag in the
- * database's catalog entry that makes every node collect statement statistics.
+ * database's catalog entry that makes the nodes of release 3 collect statement statistics. Newer nodes always do.
  */
 import { assert, must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -41,6 +41,7 @@ import { predicateIn } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { hashJoinCost, lookupJoinCost, loopJoinCost } from '../explain/explain-costs.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
+import { noteHashJoin } from './note-scan-uses.ts';
 
 export function buildJoin(
   builder: PlanBuilder,
@@ -358,6 +359,7 @@ function hashOrLoopJoin(
     key.left.kind === 'column' ? left.columns.indexOf(key.left.id) : -1,
   );
   const canSift = NEEDS_RIGHT.has(joinKind) && !slots.includes(-1);
+  const counted = noteHashJoin(builder.found.advisors, rel, joinKind);
   return {
     ...facts,
     title: `Hash Join (${joinKind})`,
@@ -366,12 +368,15 @@ function hashOrLoopJoin(
     open: (frame) => {
       const sieve = canSift ? { slots, passes: (row: Row) => operator.mayMatch(row) } : undefined;
       const operator: HashJoinOperator = new HashJoinOperator(
-        { left: left.open(frame, sieve), right: right.open(frame) },
+        {
+          left: counted.left(left.open(frame, sieve), frame),
+          right: counted.right(right.open(frame), frame),
+        },
         { left: keyOfRow(leftKeys, types, frame), right: keyOfRow(rightKeys, types, frame) },
         shapeIn(shape, frame),
         frame.execution,
       );
-      return operator;
+      return counted.output(operator, frame);
     },
   };
 }

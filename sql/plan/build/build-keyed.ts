@@ -29,6 +29,8 @@ import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { chooseInverted } from '../../optimize/inverted-path.ts';
+import type { CountJoined } from './note-scan-uses.ts';
+import { noteKeyedScan } from './note-scan-uses.ts';
 
 export interface Needs {
   readonly columns: ReadonlySet<ColumnId>;
@@ -58,7 +60,12 @@ export function buildKeyed(
   if (rel.kind === 'scan') {
     if (!isNarrowed({ conjuncts, keys }, own) || isIndexed(rel, conjuncts, needs)) return undefined;
   }
-  return nodeOf(buildCachedInput(builder, rel, { conjuncts, keys }, needs));
+  const cached = buildCachedInput(builder, rel, { conjuncts, keys }, needs);
+  const ties = conjuncts.filter((c) => !isWithin(c, own));
+  return nodeOf(
+    cached,
+    rel.kind === 'scan' ? noteKeyedScan(builder.found.advisors, rel, ties) : undefined,
+  );
 }
 
 /**
@@ -151,7 +158,7 @@ export function buildCachedInput(
   };
 }
 
-function nodeOf(kept: CachedInput): PlanNode {
+function nodeOf(kept: CachedInput, counted: CountJoined = (rows) => rows): PlanNode {
   const { input, keys, rest } = kept;
   const isKeyed = keys.ways.length > 0;
   const budgetOf: typeof MemoryBudget.forUnspillable = (name, ports) =>
@@ -166,7 +173,7 @@ function nodeOf(kept: CachedInput): PlanNode {
       ...(isKeyed ? [`Key: ${keys.ways.map(formatLookupKey).join(' OR ')}`] : []),
       ...(rest.length === 0 ? [] : [`Filter: ${rest.map(formatScalar).join(' AND ')}`]),
     ],
-    open: (frame) => kept.read(kept.rowsIn(frame, budgetOf), frame),
+    open: (frame) => counted(kept.read(kept.rowsIn(frame, budgetOf), frame), frame),
   };
 }
 

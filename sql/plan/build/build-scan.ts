@@ -60,6 +60,8 @@ import type { ScanFilters } from '../filters/scan-filter.ts';
 import { NO_FILTERS, planScanFilters } from '../filters/scan-filter.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { MANY_ROWS, goalOfFiltered, mayUseIndexLater } from '../row-goal.ts';
+import { CountedOperator } from '../../exec/operators/counted-operator.ts';
+import type { ScanSite } from '../../exec/scan-tally.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -87,6 +89,7 @@ interface ScanBuilder {
   readonly makeEnv: (columns: readonly ColumnId[]) => RowEnv;
   /** Wraps a node with instrumentation for EXPLAIN ANALYZE, if that is enabled. */
   readonly watched: (node: PlanNode) => PlanNode;
+  readonly site: ScanSite;
 }
 
 /** A latest read cannot stop early, so it serves a scan that may do so only up to this many expected rows. */
@@ -98,7 +101,7 @@ export function buildScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   needsAbove: ScanNeeds,
-  { makeEnv, watched }: ScanBuilder,
+  { makeEnv, watched, site }: ScanBuilder,
 ): ScanNode {
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
   const needs = withKeyIfTested(scan, all, needsAbove);
@@ -126,6 +129,7 @@ export function buildScan(
     compileScan(scan, each, conjuncts, isRowWise ? needs : { ...needs, lock: undefined }, {
       env,
       ordinals,
+      site,
     });
   const compiled = compileWith(path);
   const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
@@ -161,6 +165,7 @@ export function buildScan(
           access: compiled.access,
           conditions: rest,
           filters: compiled.filters,
+          site,
           readRows: isLarge(scan) ? path.rows : 0,
         })
       : undefined;
@@ -241,6 +246,7 @@ function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame):
 }
 
 interface CompiledScan {
+  readonly site: ScanSite;
   readonly access: CompiledAccess;
   /** May throw `OffloadWait`. */
   readonly predicate: Compiled | undefined;
@@ -279,7 +285,7 @@ function compileScan(
   path: AccessPath,
   conjuncts: readonly Scalar[],
   needs: ScanNeeds,
-  { env, ordinals }: { readonly env: RowEnv; readonly ordinals: readonly number[] },
+  { env, ordinals, site }: { env: RowEnv; ordinals: readonly number[]; site: ScanSite },
 ): CompiledScan {
   const isLeft = (conjunct: Scalar): boolean => !path.covered.has(conjunct);
   const guard = split(conjunctsOf(scan.guard).filter(isLeft), mayWait);
@@ -311,6 +317,7 @@ function compileScan(
     cutoff,
   };
   return {
+    site,
     filters: isStored ? planScanFilters(filtered) : NO_FILTERS,
     access: compileAccess(scan.table, path, env),
     predicate,
@@ -353,7 +360,9 @@ function openScan(
   sieve?: RuntimeFilter,
 ): Operator {
   const { execution } = frame;
-  const { spec, goal, lock, length, conditions } = scan;
+  const { spec, goal, lock, length, conditions, site } = scan;
+  const { tally } = execution;
+  if (sieve !== undefined && tally !== undefined) tally.of(site).sieved++;
   const expectedRows = goal?.at(frame);
   const limit = goal?.isExact === true ? must(expectedRows) : scan.limit;
   const access = (): Access | PendingAccess => (scan.access.yielding ?? scan.access)(frame);
@@ -372,6 +381,7 @@ function openScan(
       expectedRows,
       txn: execution.txn,
       length,
+      site,
       filter: scan.filters.ofRows(frame),
       conditions: conditions && (() => conditions(frame, sieve)),
     };
@@ -389,11 +399,20 @@ function openScan(
     };
     operator = new LockedPointsOperator(spec, { access, predicate }, locking, execution);
   }
-  for (const { condition, withSideEffects: acts } of scan.behind) {
+  return scan.behind.length === 0 ? operator : withPostFilters(operator, scan, frame);
+}
+
+/** Applies the filters above a scan, and takes the rows that they discard out of the scan's count of passed rows. */
+function withPostFilters(rows: Operator, { behind, site }: CompiledScan, frame: Frame): Operator {
+  const { execution } = frame;
+  const counted = (input: Operator, sign: number): Operator =>
+    new CountedOperator(input, (count) => execution.tally?.add(site, 0, 0, sign * count));
+  let operator = counted(rows, -1);
+  for (const { condition, withSideEffects: acts } of behind) {
     const how = { mayWait: true, withSideEffects: acts };
     operator = new FilterOperator(operator, predicateIn(condition, frame), execution, how);
   }
-  return operator;
+  return counted(operator, 1);
 }
 
 type ScanTime = Pick<ScanRel, 'asOf' | 'isInPolicy'>;
@@ -445,6 +464,8 @@ function* lookUpPoints(
   if (first === undefined) return [];
   const source = sourceOf({ spec, time }, first);
   const fetched = yield* fetchPoints(spec, source, keys, filters.ofColumns());
+  const { tally } = first.execution;
+  if (tally !== undefined) for (const rows of fetched) tally.rows += rows.length;
   return fetched.map((rows, i) => {
     const frame = frames[i] ?? first;
     return () => decodePoints(spec, rows, predicate && predicateIn(predicate, frame));

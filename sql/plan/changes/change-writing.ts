@@ -105,6 +105,7 @@ export function referentialWork(frame: Frame): ReferentialWork {
       newRowId: () => execution.kv.uniqueInt(),
       pause: () => execution.pause(),
       slice: execution.slice,
+      tally: execution.tally,
       memory: execution.memory,
       scratch: execution.scratch,
     });

@@ -6,6 +6,7 @@ import { actualFact, costFact, namedFact, summaryFacts, usageFacts } from './exp
 import type { ExplainFormat, ExplainValue } from './explain-formats.ts';
 import { formatExplainValue } from './explain-formats.ts';
 import type { Measured } from './measured-node.ts';
+import { withConstants, withoutConstants } from './format-scalar.ts';
 
 export interface Explained {
   /**
@@ -73,13 +74,43 @@ export function explained(plan: Explained, how: ExplainRenderOptions): readonly 
   return [formatExplainValue(format, { Plan: objectOf(root), ...fieldsOf(last) })];
 }
 
+/** A plan as the statement statistics keep it. */
+export class PlanOutline {
+  readonly #plan: Explained;
+  #signature = 0;
+
+  constructor(plan: Explained) {
+    this.#plan = plan;
+  }
+
+  /** A hash of the plan's nodes, never 0. Plans that differ only in their constants have the same signature. */
+  get signature(): number {
+    return (this.#signature ||= (signatureOf(this.#plan, 0) >> 2) | 1);
+  }
+
+  /** Renders the plan like EXPLAIN, without estimates and without constants. */
+  text(): string {
+    return linesOf(describe(this.#plan, { shown: withoutConstants }, { subplans: 0 }), '').join(
+      '\n',
+    );
+  }
+}
+
+function signatureOf({ title, children, subplans = [] }: Explained, seed: number): number {
+  let hash = seed;
+  for (let i = 0; i < title.length; i++) hash = Math.imul(hash ^ title.charCodeAt(i), 16777619);
+  for (const child of children) hash = signatureOf(child, hash);
+  for (const { plan } of subplans) hash = signatureOf(plan, hash);
+  return hash;
+}
+
 function whole({ rows, executionMs, usage }: Analysis): Measured {
   return { loops: 1, rows, firstMs: executionMs, totalMs: executionMs, usage };
 }
 
 function describe(
   plan: Explained,
-  how: ExplainRenderOptions,
+  how: Omit<ExplainRenderOptions, 'format' | 'route'> & { readonly shown?: typeof withConstants },
   count: { subplans: number },
 ): Described {
   const { rows, width = 0, cost = streamCost } = plan;
@@ -99,7 +130,7 @@ function describe(
     total += Math.min(node.total * runs, once?.total ?? Infinity);
   }
   const head = [titleFact(plan.title)];
-  const body = plan.details.map(detailFact);
+  const body = plan.details.map((each) => detailFact((how.shown ?? withConstants)(each)));
   if (how.hasCosts === true) head.push(costFact({ startup, total }, rows, width));
   if (how.analysis !== undefined && plan.measured !== undefined) {
     head.push(actualFact(plan.measured, how.hasTimes !== false));

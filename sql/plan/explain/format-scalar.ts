@@ -1,4 +1,7 @@
-/** Formats expressions for EXPLAIN. The output resembles SQL but is not meant to be parsed. */
+/**
+ * Formats expressions for EXPLAIN. The output resembles SQL but is not meant to be parsed. Each constant and parameter is
+ * enclosed in NUL characters, which no name or value contains, so that a plan can be shown with or without them.
+ */
 import { unreachable } from '../../../src/base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
@@ -13,9 +16,9 @@ export function formatScalar(scalar: Scalar): string {
   const show = formatScalar;
   switch (scalar.kind) {
     case 'constant':
-      return formatConstant(scalar);
+      return markedConstant(formatConstant(scalar));
     case 'parameter':
-      return `$${scalar.index + 1}`;
+      return markedConstant(`$${scalar.index + 1}`);
     case 'column':
       return scalar.name;
     case 'collate':
@@ -74,6 +77,22 @@ export function formatScalar(scalar: Scalar): string {
     default:
       return unreachable(scalar);
   }
+}
+
+export function markedConstant(text: string): string {
+  return `\0${text.replaceAll('\0', '')}\0`;
+}
+
+export function withConstants(formatted: string): string {
+  return formatted.replaceAll('\0', '');
+}
+
+/** Replaces each constant with a question mark. */
+export function withoutConstants(formatted: string): string {
+  return formatted
+    .split('\0')
+    .map((part, i) => (i % 2 === 0 ? part : '?'))
+    .join('');
 }
 
 function formatConstant(scalar: Extract<Scalar, { kind: 'constant' }>): string {

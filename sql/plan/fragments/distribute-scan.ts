@@ -20,6 +20,7 @@ import type { ScanProgram } from './fragment-codec.ts';
 import type { Reduction } from './fragment.ts';
 import { FragmentScalars, scalarsOfReduction } from './fragment.ts';
 import { openFragment } from './open-fragment.ts';
+import type { ScanSite } from '../../exec/scan-tally.ts';
 
 /** A smaller scan finishes at the gateway within the time of a few round trips. */
 const READ_ROWS_MIN = 50_000;
@@ -48,12 +49,13 @@ interface DistributableScan {
   readonly access: CompiledAccess;
   readonly conditions: readonly Scalar[];
   readonly filters: ScanFilters;
+  readonly site: ScanSite;
   /** Estimated number of rows read, or 0 if unknown. */
   readonly readRows: number;
 }
 
 export function planDistributedScan(scan: DistributableScan): OpenDistributedScan {
-  const { table, readRows } = scan;
+  const { table, readRows, site } = scan;
   const { span: whole, fence } = codecOf(table);
   return (frame, pushed) => {
     const { execution } = frame;
@@ -69,12 +71,13 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
     const own = { ...frame, parameters: program.parameters };
     const parts = {
       title: TITLES[pushed.reduction.kind],
+      site,
       pieces: () => {
         const access = scan.access(frame);
         const spans = access.kind === 'spans' ? access.spans : [];
         return atLeaders.scan(spans, fence, bytes, scan.filters.ofRows(frame));
       },
-      open: (span: Span) => openFragment(program.fragment, { table, source: txn, span }, own),
+      open: (span: Span) => openFragment(program.fragment, { table, source: txn, span, site }, own),
     };
     return new GatherOperator(parts, execution);
   };

@@ -18,18 +18,20 @@ import { compileCall, groupColumns } from '../build/aggregate-calls.ts';
 import { scanConditions } from '../scans/scan-conditions.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
 import type { Fragment, Reduction } from './fragment.ts';
+import type { ScanSite } from '../../exec/scan-tally.ts';
 
 /** The span of a table over which a fragment runs, and the source of its rows. */
 export interface FragmentInput {
   readonly table: TableDescriptor;
   readonly source: RowSource;
   readonly span: Span;
+  readonly site: ScanSite;
 }
 
 /** Opens the fragment over one span. `frame` must hold the fragment's parameters. */
 export function openFragment(fragment: Fragment, stretch: FragmentInput, frame: Frame): Operator {
   const { ordinals } = fragment;
-  const { table, source, span } = stretch;
+  const { table, source, span, site } = stretch;
   const env = new RowEnv([...ordinals.keys()], undefined, () => {
     throw internalError('a plan fragment cannot contain a subquery');
   });
@@ -46,6 +48,7 @@ export function openFragment(fragment: Fragment, stretch: FragmentInput, frame: 
   const input: ScanInput = {
     access: () => ({ kind: 'spans', spans: [span] }),
     source,
+    site,
     predicate: (row) => tests.every((test) => test(row, frame) === true),
     conditions: () => scanConditions(fragment.conditions, env)(frame, undefined),
     length: { rows: Infinity },

@@ -95,6 +95,8 @@ export function pointScan({ access, predicate, spec, filters, lock }: PointScan)
     frame: Frame,
   ): ReturnType<PointSource> => {
     if (value === undefined) return undefined;
+    const { tally } = frame.execution;
+    if (tally !== undefined) tally.rows++;
     const row = decodeRow(spec, { key, value });
     if (predicate === undefined) return row;
     const passes = evaluatedOrOffloaded(predicate, row, frame);

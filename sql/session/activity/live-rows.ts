@@ -43,6 +43,8 @@ import { readAllMaintenance, maintenanceOf } from '../../statistics/table-mainte
 import { withCatalog } from '../catalog/table-lookup.ts';
 import { inetOfHost } from '../../types/modules/inet.ts';
 import {
+  queryNodeRows,
+  queryRows,
   statementStatsInfoRows,
   statementStatsRows,
   resetStatementStats,
@@ -52,6 +54,7 @@ import { PG_STAT_STATEMENTS } from '../../objects/extension/stat-statements-exte
 import { INT8, OID } from '../../types/sql-type.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { catalogProblemRows } from '../catalog-check.ts';
+import { indexSuggestionRows } from '../stats/index-suggestion-rows.ts';
 
 type ServerRows = (
   ctx: SessionContext,
@@ -311,11 +314,18 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_activity: activityRows,
   pg_stat_get_conflicts: (ctx) => conflictStatsRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_database_sizes: databaseSizeRows,
+  pg_stat_get_index_suggestions: (ctx) => indexSuggestionRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_progress_info: progressRows,
+  pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
+  pg_stat_get_query_nodes: queryNodeRows,
   pg_stat_get_table_upkeep: maintenanceRows,
   pg_stat_reset_conflicts: (ctx) => {
     requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);
     return resetConflictStats(ctx);
+  },
+  pg_stat_reset_queries: (ctx) => {
+    requireExecutePrivilege(ctx, 'pg_stat_reset_queries', []);
+    return resetStatementStats(ctx, []);
   },
   pg_stat_statements: (ctx, args) => statementStatsRows(ctx, args, canSeeSessionsOf(ctx)),
   pg_stat_statements_info: statementStatsInfoRows,

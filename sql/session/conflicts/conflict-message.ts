@@ -157,7 +157,7 @@ function shownText(
   { shared }: SessionWith<'shared.statementCounts'>,
   { text }: BlockStatement,
 ): string {
-  return /\bpassword\b/i.test(text) ? shared.statementCounts.normalized(text).text : text.trim();
+  return /\bpassword\b/i.test(text) ? shared.statementCounts.names.ofText(text).text : text.trim();
 }
 
 /**

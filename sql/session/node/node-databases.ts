@@ -109,9 +109,6 @@ export class NodeDatabases implements KnownDatabases {
     if (roles.version > before.version) {
       this.#roles = roles;
       this.#closeDroppedOrRenamed(before, roles);
-      this.first.statementCounts.setEnabled(
-        databasesOf(roles).some((each) => each.countsStatements === true),
-      );
       for (const cache of this.caches()) cache.put(roles);
       this.onNewRoles(roles);
     }

@@ -27,6 +27,7 @@ import { nameRemover } from '../../binder/named-oids.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { ExecutionContext } from '../run/execution.ts';
+import { trackNested } from '../stats/nested-tracking.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -60,11 +61,13 @@ export function* runPlanned(
   const hold = isHeld ? inserts.buffer : undefined;
   const how = { evalContext, isVolatile, reads, isOneOfMany, hold };
   ctx.advisory.beginStatement();
-  return yield* restarting(
+  const start = restarting(
     ctx,
     () => attempt(ctx, attempts++ === 0 ? plan : undefined, statement, how),
     () => !plan.isReadOnly,
   );
+  const isTracked = ctx.settings.config.tracking === 'all';
+  return yield* isTracked ? trackNested(ctx, statement, plan, start) : start;
 }
 
 /** Runs one attempt of a statement. If `known` is undefined, the statement is planned again. */

@@ -16,7 +16,7 @@ import type { Execution, HistoricalSource } from '../../plan/execution.ts';
 export type ExecutionContext = CatalogContext &
   YieldContext &
   SessionWith<
-    'kvOfPlans' | 'openSystemRows' | 'presentBlock' | 'related' | 'shared.systemCatalogs'
+    'kvOfPlans' | 'openSystemRows' | 'presentBlock' | 'related' | 'tally' | 'shared.systemCatalogs'
   >;
 
 /** How long DDL waits for other schema changes when `lock_timeout` is not set. */
@@ -41,6 +41,7 @@ export function executionOf(
     memory: undefined,
     pause: ctx.pause,
     slice: ctx.slice,
+    tally: ctx.tally,
     parameters,
     evalContext,
     kv: ctx.kvOfPlans,

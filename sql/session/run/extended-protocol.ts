@@ -46,6 +46,8 @@ function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatem
     );
   }
   checkFailed(ctx, statements[0]);
+  // Only a failure is counted, such as a missing table or privilege.
+  ctx.tracker.begin(text, statements[0]);
   const declaredTypes: (SqlType | undefined)[] = [];
   for (const oid of source.typeOids) {
     const isOpen = oid === 0 || oid === UNKNOWN.oid;

@@ -23,7 +23,8 @@ import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { RowRoute } from './statement-route.ts';
 import { ONLY_STATEMENT, countRoute } from './statement-route.ts';
-import { recordPointStatement, msSince } from '../stats/record-statement.ts';
+import { rowsOfTag } from '../stats/statement-tracker.ts';
+import { fromKv } from '../../errors/from-kv.ts';
 
 /** The routes that can be batched. */
 const KINDS: Readonly<Partial<Record<RowRoute, PipelineKind>>> = {
@@ -67,9 +68,11 @@ export class PipelinedPoints {
     const [first] = calls;
     if (first === undefined) return [];
     const isReading = KINDS[first.route] === 'read';
-    const startMs = this.#ctx.shared.statementCounts.isOn ? msSince(this.#ctx, 0) : undefined;
+    const startMs = this.#ctx.tracker.isEnabled
+      ? this.#ctx.shared.env.clock.monotonicMs()
+      : undefined;
     const outcomes = isReading ? await this.#reads(calls) : await this.#changes(calls);
-    if (startMs !== undefined) this.#count(statements, outcomes, msSince(this.#ctx, startMs));
+    if (startMs !== undefined) this.#count(statements, calls, outcomes, startMs);
     const done = outcomes.filter((each) => each !== undefined && 'tag' in each).length;
     const { counters } = this.#ctx.shared.env;
     countRoute(this.#ctx, first.route, done);
@@ -81,13 +84,19 @@ export class PipelinedPoints {
   /** Records statement statistics, dividing the batch's time evenly among its statements. */
   #count(
     statements: readonly BoundStatement[],
+    calls: readonly PointCall[],
     outcomes: readonly PipelineOutcome[],
-    ms: number,
+    startMs: number,
   ): void {
+    const { prepared, shared, tracker } = this.#ctx;
+    const nowMs = shared.env.clock.monotonicMs();
+    const time = { nowMs, ms: (nowMs - startMs) / outcomes.length };
     for (const [i, outcome] of outcomes.entries()) {
-      const text = this.#ctx.prepared.get(must(statements[i]).statement)?.text;
-      if (text === undefined || outcome === undefined || !('tag' in outcome)) continue;
-      recordPointStatement(this.#ctx, text, outcome.tag, ms / outcomes.length);
+      const text = prepared.get(must(statements[i]).statement)?.text;
+      if (text === undefined || outcome === undefined) continue;
+      const { plan } = must(calls[i]);
+      if ('tag' in outcome) tracker.countBatched(text, plan, rowsOfTag(outcome.tag), time);
+      else tracker.failBatched(text, plan, fromKv(outcome.error), time);
     }
   }
 

@@ -382,6 +382,7 @@ export class PlannedRunner {
     for (;;) {
       const plan = yield* planForHistoricalSchema(start.past, start.plan);
       start.isWriting = !plan.isReadOnly;
+      if (ctx.tally !== undefined && !ctx.routines.isRunning) ctx.tracker.notePlan(plan);
       const { surroundings } = start;
       const route = planRouteOf(ctx, plan, surroundings);
       if (route !== 'latest read' && ctx.block === undefined) {

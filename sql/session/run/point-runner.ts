@@ -38,7 +38,6 @@ import { canRestart, forgetUnobservedReads, rewind } from './statement-restart.t
 import type { RowRoute, MessageContext, RouteContext } from './statement-route.ts';
 import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
 import { abandonBlock, commitBlock, endCommitted } from '../statements/transaction-statements.ts';
-import { recordPointStatement, msSince } from '../stats/record-statement.ts';
 
 /** A single-row statement whose plan is cached. */
 export interface PointCall {
@@ -59,8 +58,6 @@ export class PointRunner {
   /** Reused for all statements, because each single-row statement ends before the next begins. */
   #evalContext: SessionEvalContext | undefined;
   #format: FormatContext | undefined;
-  /** Start time of the running statement, if statement statistics are enabled. */
-  #startMs: number | undefined;
 
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
@@ -100,8 +97,8 @@ export class PointRunner {
    * general path.
    */
   run(call: PointCall, sink: ResultSink): MaybePromise<boolean> {
-    const { block, shared } = this.#ctx;
-    this.#startMs = shared.statementCounts.isOn ? msSince(this.#ctx, 0) : undefined;
+    const { block, tracker, query } = this.#ctx;
+    tracker.begin(query, undefined, call.plan);
     const start = block && { mark: block.txn.mark() };
     const failed = (error: unknown): MaybePromise<boolean> => {
       return this.#beginAgain(error, { block, start }, sink);
@@ -232,15 +229,13 @@ export class PointRunner {
     const count = row === undefined ? 0 : 1;
     const tag = write.tag(count);
     (block ?? shared).changes.add(write.table.tableId, count);
-    this.#count(route, tag);
+    this.#count(route, count);
     return respond(call, row, tag, sink);
   }
 
-  #count(route: RowRoute, tag: string): void {
-    const ctx = this.#ctx;
-    countRoute(ctx, route);
-    if (this.#startMs !== undefined)
-      recordPointStatement(ctx, ctx.query, tag, msSince(ctx, this.#startMs));
+  #count(route: RowRoute, rows: number): void {
+    countRoute(this.#ctx, route);
+    this.#ctx.tracker.finish(rows);
   }
 
   /**
@@ -276,7 +271,7 @@ export class PointRunner {
       call.plan.pointRead?.(this.#execution(call.parameters)),
       (row: Row | undefined) => {
         const tag = row === undefined ? 'SELECT 0' : 'SELECT 1';
-        this.#count(call.route, tag);
+        this.#count(call.route, row === undefined ? 0 : 1);
         return respond(call, row, tag, sink);
       },
     );

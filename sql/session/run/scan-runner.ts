@@ -20,6 +20,7 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { executionOf } from './execution.ts';
 import { SessionState } from '../state/session-state.ts';
+import { ScanTally } from '../../exec/scan-tally.ts';
 
 /** Memory limit of a fragment. One that needs more produces too much intermediate data to be worth running here. */
 const WORK_MEM_BYTES = 8 << 20;
@@ -47,11 +48,13 @@ function* answerOf(
   ctx: SessionContext,
   { table: fence, fragment, parameters }: ReturnType<typeof decodeProgram>,
   cursor: KvCursor,
-): Steps<Uint8Array | undefined> {
+): Steps<Awaited<ReturnType<ScanRunner>>> {
   const table = yield* ctx.related.byId(fence.tableId);
   if (table?.version !== fence.version) return undefined;
   const { offloader } = ctx;
   const memory = ctx.shared.memory.share();
+  const tally = new ScanTally();
+  const site = { advise: () => undefined };
   const execution = {
     ...executionOf(ctx, {
       parameters,
@@ -60,8 +63,9 @@ function* answerOf(
     workMemBytes: WORK_MEM_BYTES,
     scratch: undefined,
     memory,
+    tally,
   };
-  const stretch = { table, source: sourceOf(cursor), span: codecOf(table).span };
+  const stretch = { table, source: sourceOf(cursor), span: codecOf(table).span, site };
   const out = new ByteWriter();
   const rows = openFragment(fragment, stretch, rootFrame(execution));
   try {
@@ -70,7 +74,7 @@ function* answerOf(
     rows.close();
     memory.end();
   }
-  return out.view();
+  return { bytes: out.view(), rows: { read: tally.rows, passed: tally.of(site).passed } };
 }
 
 function sourceOf(cursor: KvCursor): RowSource {

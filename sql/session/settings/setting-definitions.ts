@@ -96,6 +96,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   },
   enumerated('session_replication_role', 'origin', ['origin', 'replica', 'local']),
   bool('row_security', 'on'),
+  enumerated('pg_stat_statements.track', 'top', ['none', 'top', 'all']),
   text('session_authorization', '', true),
   text('role', 'none'),
   ...SERVER_SETTINGS,

@@ -27,6 +27,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   lock_timeout: 'Cancels a statement that waits this long for a lock. 0 disables the timeout.',
   max_parallel_workers_per_gather: '0 disables parallel scans. Any other value allows them.',
   password_encryption: 'Has no effect. Plain-text passwords are always hashed with SCRAM-SHA-256.',
+  'pg_stat_statements.track':
+    'Which statements get statistics: those of clients (top), also those inside routines (all), or none.',
   'pg_trgm.similarity_threshold': 'Minimum similarity for the % operator.',
   'pg_trgm.strict_word_similarity_threshold':
     'Minimum strict word similarity for the <<% and %>> operators.',

@@ -49,6 +49,8 @@ export interface SessionConfig {
   readonly txnMaxBytes: number;
   readonly workMemBytes: number;
   readonly spreading: DistributionMode;
+  /** The value of `pg_stat_statements.track`. */
+  readonly tracking: 'none' | 'top' | 'all';
   readonly format: FormatContext;
   readonly encoding: TextEncoding;
   /**
@@ -457,6 +459,7 @@ export class Settings {
       txnMaxBytes: sizeBytes(this.show('txn_max_bytes')),
       workMemBytes: sizeBytes(this.show('work_mem')),
       spreading: distributionModeOf((name) => this.show(name)),
+      tracking: this.show('pg_stat_statements.track') as SessionConfig['tracking'],
       format: sharedFormat({
         ...timeFormat((name) => this.show(name)),
         extraFloatDigits: Number(this.show('extra_float_digits')),

@@ -28,6 +28,7 @@ export const SUPERUSER_SETTINGS: ReadonlySet<string> = new Set([
   'log_temp_files',
   'log_transaction_sample_rate',
   'max_stack_depth',
+  'pg_stat_statements.track',
   'plpgsql.variable_conflict',
   'session_replication_role',
   'temp_file_limit',

@@ -43,6 +43,8 @@ import type { Offloader } from '../../functions/eval-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import type { ScanTally } from '../../exec/scan-tally.ts';
+import type { StatementTracker } from '../stats/statement-tracker.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -118,6 +120,9 @@ export interface SessionContext {
   readonly query: string;
   /** The client's statement that is running, or that ran last. A new transaction attributes its first reads to it. */
   readonly statement: BlockStatement | undefined;
+  readonly tracker: StatementTracker;
+  /** Counts the rows that the statement reads. Undefined if it is not tracked, and while earlier ones are replayed. */
+  readonly tally: ScanTally | undefined;
   /** Prevents an automatic retry of the running transaction. */
   readonly pin: () => void;
   /** Aborted by a cancel request, by `statement_timeout` and by the end of the session. */

@@ -59,6 +59,8 @@ import type { SessionRoutines, SessionTriggers } from '../routines/session-routi
 import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
+import type { ScanTally } from '../../exec/scan-tally.ts';
+import { StatementTracker } from '../stats/statement-tracker.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -79,6 +81,7 @@ export class SessionState implements SessionContext {
   block: TransactionBlock | undefined;
   readonly triggers: SessionTriggers = new TriggerRunner(this);
   readonly recorder: StatementRecorder = new StatementRecorder(this);
+  readonly tracker: StatementTracker = new StatementTracker(this);
   readonly kvOfPlans: Execution['kv'] = {
     clusterVersion: () => this.shared.kv.clusterVersion(),
     latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
@@ -180,6 +183,10 @@ export class SessionState implements SessionContext {
 
   get query(): string {
     return this.recorder.replayedText ?? this.clientQuery;
+  }
+
+  get tally(): ScanTally | undefined {
+    return this.recorder.replayedText === undefined ? this.tracker.tally : undefined;
   }
 
   get routines(): SessionRoutines {

@@ -40,6 +40,7 @@ export function* withReferentialWork<T>(
   const memory = ctx.shared.memory.share();
   const work = new ReferentialWork({
     ...execPorts(ctx),
+    tally: ctx.tally,
     memory,
     txn,
     lock: lockOptions(ctx),

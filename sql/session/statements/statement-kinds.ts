@@ -187,7 +187,7 @@ const ENDS_BLOCK = { ...IN_BLOCK, replay: 'left out', isAllowedInFailedBlock: tr
 /** Some drivers deallocate each statement after using it, which must not prevent a replay. */
 const PREPARING = {
   replay: 'left out',
-  statistics: 'omitted',
+  isTracked: false,
   inRoutine: 'session state',
 } as const;
 
@@ -290,7 +290,6 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   execute: define({
     replay: 'repeated',
     dataStatement: 'with effects',
-    statistics: 'without constants',
     run: executePrepared,
     describe: describeExecute,
   }),
@@ -403,9 +402,9 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
   comment: ddl(commentOn),
 
-  // Roles and privileges. The text of CREATE ROLE and ALTER ROLE may contain a password.
-  'create role': define({ ...ddl(createRole), statistics: 'without constants' }),
-  'alter role': define({ ...ddl(alterRole), statistics: 'without constants' }),
+  // Roles and privileges
+  'create role': ddl(createRole),
+  'alter role': ddl(alterRole),
   'drop role': ddl(dropRole),
   'grant role': ddl(grantRole, ({ isAlterGroup, isGrant }) =>
     isAlterGroup ? 'alter role' : isGrant ? 'grant role' : 'revoke role',

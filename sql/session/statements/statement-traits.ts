@@ -14,8 +14,8 @@ export interface StatementTraits {
   readonly replay: 'repeated' | 'left out' | 'forbidden';
   /** The kind of data statement, whose reads may take reservations. A `query` can be stopped and run again. */
   readonly dataStatement: 'query' | 'with effects' | undefined;
-  /** How `pg_stat_statements` records its text. */
-  readonly statistics: 'verbatim' | 'without constants' | 'omitted';
+  /** False if the statement statistics leave it out. */
+  readonly isTracked: boolean;
   /**
    * Whether a routine may run it. `session state` is refused only in a security-restricted operation, and
    * `transaction control`, `copy` and `top level` are always refused.
@@ -31,7 +31,7 @@ export const DEFAULT_TRAITS: StatementTraits = {
   keepsBlockFresh: false,
   replay: 'forbidden',
   dataStatement: undefined,
-  statistics: 'verbatim',
+  isTracked: true,
   inRoutine: 'allowed',
   isReadOnly: false,
 };
@@ -42,7 +42,7 @@ export const QUERY_TRAITS: StatementTraits = {
   keepsBlockFresh: false,
   replay: 'repeated',
   dataStatement: 'query',
-  statistics: 'without constants',
+  isTracked: true,
   inRoutine: 'allowed',
   isReadOnly: true,
 };

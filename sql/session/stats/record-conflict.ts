@@ -34,7 +34,7 @@ function record(
 ): void {
   if (statement === undefined) return;
   const { conflictCounts, statementCounts, catalogCache, env } = shared;
-  const { id, text } = statementCounts.normalized(statement.text);
+  const { id, text } = statementCounts.names.ofText(statement.text);
   const table = cachedTable(shared, tableId);
   conflictCounts.add({
     user: statement.user.oid,

@@ -1,41 +1,25 @@
 /**
- * Statement statistics of one node: how often each statement ran and how long it took. This is the node's share of
- * `pg_stat_statements`, and is collected only while some database has that extension. The statistics are kept in memory
- * and are bounded: the least frequently run statements are evicted first.
+ * Statement statistics of one node: its share of `pg_stat_queries`, `pg_stat_index_suggestions` and
+ * `pg_stat_statements`. They are kept in memory, and are bounded in bytes. At the limit, the statements that have taken
+ * the least time, both in total and recently, are evicted.
  */
-import { md5Hex } from '../../functions/crypto/md5.ts';
-import { shapeOf } from '../../parser/statement-shape.ts';
-import { LruCache } from '../node/lru-cache.ts';
 import type { SessionEnv } from '../session-env.ts';
+import type { ReportedStatement } from './statement-entry.ts';
+import { StatementEntry, keyOf } from './statement-entry.ts';
+import type { StatementName } from './statement-names.ts';
+import { StatementNames } from './statement-names.ts';
 
-const ENTRIES_MAX = 5000;
-/** Maximum length in characters of one statement text, and of all texts together. */
-const TEXT_MAX = 16 * 1024;
-const TEXTS_MAX = 4 << 20;
-/** Size of the cache that maps short statement texts to their normalized text and id. */
-const KNOWN_MAX = 2048;
-const KNOWN_TEXT_MAX = 2048;
-/** Fraction of the entries that is evicted when a limit is reached. */
-const DROPPED_SHARE = 0.05;
+const BYTES_MAX = 16 << 20;
+/** Fraction of the limit that one eviction frees. */
+const FREED_SHARE = 0.1;
+/** The least time that an execution counts for in an eviction, because a virtual clock measures none. */
+const RUN_MS_MIN = 0.001;
 
-/** Statistics of one normalized statement. This must remain plain data, because nodes send it to each other. */
-export interface StatementStatsEntry {
-  readonly user: number;
-  readonly database: number;
-  /** The query id, as 16 hexadecimal digits. */
-  readonly id: string;
-  readonly text: string;
-  calls: number;
-  rows: number;
-  totalMs: number;
-  minMs: number;
-  maxMs: number;
-  /** Sum of the squared deviations from the mean execution time, for the standard deviation. */
-  spread: number;
-}
+/** Which statements a node reports. */
+export type StatementSelection = 'all' | 'with suggestions' | 'none';
 
 export interface NodeStatementStats {
-  readonly statements: readonly StatementStatsEntry[];
+  readonly entries: readonly ReportedStatement[];
   /** Number of times that entries were evicted. */
   readonly dropCount: number;
   /** Time of the last full reset, in Unix milliseconds. */
@@ -49,108 +33,93 @@ export interface StatementStatsFilter {
   readonly id: string | undefined;
 }
 
-export interface StatementRun {
-  readonly user: number;
-  readonly database: number;
-  readonly text: string;
-  /** True if the text is recorded as written, with its constants. */
-  readonly isVerbatim: boolean;
-  readonly ms: number;
-  readonly rows: number;
-}
-
-type Named = Pick<StatementStatsEntry, 'id' | 'text'>;
-
 export class StatementStats {
-  isOn = false;
+  readonly names = new StatementNames();
   readonly #clock: SessionEnv['clock'];
-  readonly #entries = new Map<string, StatementStatsEntry>();
-  readonly #known = new LruCache<string, Named>(KNOWN_MAX);
-  #textLength = 0;
+  readonly #bytesMax: number;
+  #entries: StatementEntry[] = [];
+  /** The position of each entry in `#entries`, by its key. */
+  readonly #slots = new Map<string, number>();
+  #bytes = 0;
   #dropCount = 0;
   #resetMs: number;
 
-  constructor(clock: SessionEnv['clock']) {
+  constructor(clock: SessionEnv['clock'], bytesMax = BYTES_MAX) {
     this.#clock = clock;
+    this.#bytesMax = bytesMax;
     this.#resetMs = clock.wallMs();
   }
 
-  setEnabled(isOn: boolean): void {
-    if (isOn !== this.isOn) this.reset({ user: undefined, database: undefined, id: undefined });
-    this.isOn = isOn;
+  /** Finds or creates an entry. The caller must call `charge` if the entry is new or has grown. */
+  entryOf(name: StatementName, user: number, database: number, isNested: boolean): StatementEntry {
+    const { id, text } = name;
+    const last = this.#entries[name.slot];
+    if (
+      last?.id === id &&
+      last.user === user &&
+      last.database === database &&
+      last.isNested === isNested
+    )
+      return last;
+    const identity = { user, database, id, text, isNested };
+    const key = keyOf(identity);
+    name.slot = this.#slots.get(key) ?? this.#entries.length;
+    this.#slots.set(key, name.slot);
+    return (this.#entries[name.slot] ??= new StatementEntry(identity));
   }
 
-  add({ user, database, text, isVerbatim, ms, rows }: StatementRun): void {
-    const named = isVerbatim ? namedBy(text, text) : this.normalized(text);
-    const once = { user, database, id: named.id, text: named.text, calls: 1, rows };
-    const counted = Object.assign(once, { totalMs: ms, minMs: ms, maxMs: ms, spread: 0 });
-    const known = this.#entries.get(keyOf(counted));
-    if (known !== undefined) {
-      addTo(known, counted);
-      return;
-    }
-    if (this.#entries.size >= ENTRIES_MAX || this.#textLength > TEXTS_MAX) this.#evict();
-    this.#entries.set(keyOf(counted), counted);
-    this.#textLength += counted.text.length;
+  /** Accounts for the present size of an entry, and evicts entries if the limit is exceeded. */
+  charge(entry: StatementEntry): void {
+    const { bytes } = entry;
+    this.#bytes += bytes - entry.chargedBytes;
+    entry.chargedBytes = bytes;
+    if (this.#bytes > this.#bytesMax) this.#evict();
   }
 
-  all(): NodeStatementStats {
-    const statements = [...this.#entries.values()];
-    return { statements, dropCount: this.#dropCount, resetMs: this.#resetMs };
+  report(selection: StatementSelection): NodeStatementStats {
+    const nowMs = this.#clock.monotonicMs();
+    const offsetMs = this.#clock.wallMs() - nowMs;
+    const entries = this.#entries
+      .filter(
+        (each) => selection === 'all' || (selection === 'with suggestions' && each.hasSuggestions),
+      )
+      .map((each) => each.report(nowMs, offsetMs));
+    return { entries, dropCount: this.#dropCount, resetMs: this.#resetMs };
   }
 
   reset({ user, database, id }: StatementStatsFilter): void {
-    for (const each of this.#entries.values()) {
-      const isMeant = (user ?? each.user) === each.user && (id ?? each.id) === each.id;
-      if (isMeant && (database ?? each.database) === each.database) this.#remove(each);
-    }
+    const isMeant = (each: StatementEntry): boolean =>
+      (user ?? each.user) === each.user &&
+      (id ?? each.id) === each.id &&
+      (database ?? each.database) === each.database;
+    this.#keepOnly(this.#entries.filter((each) => !isMeant(each)));
     if ((user ?? database ?? id ?? null) !== null) return;
     this.#dropCount = 0;
     this.#resetMs = this.#clock.wallMs();
   }
 
-  /** Returns a statement's query id, and its text without constants. */
-  normalized(text: string): Named {
-    const known = this.#known.get(text);
-    if (known !== undefined) return known;
-    const { words, shown } = shapeOf(text.slice(0, TEXT_MAX));
-    const named = namedBy(words, shown);
-    if (text.length <= KNOWN_TEXT_MAX) this.#known.set(text, named);
-    return named;
-  }
-
   #evict(): void {
-    const all = [...this.#entries.values()].sort((a, b) => a.calls - b.calls);
-    for (const each of all.slice(0, Math.ceil(all.length * DROPPED_SHARE))) this.#remove(each);
+    const nowMs = this.#clock.monotonicMs();
+    const weighed = this.#entries.map((entry) => {
+      const { totalMs, recentMs, runs } = entry.weight(nowMs);
+      return { entry, totalMs: totalMs + runs * RUN_MS_MIN, recentMs };
+    });
+    const allMs = weighed.reduce((sum, { totalMs }) => sum + totalMs, RUN_MS_MIN);
+    const allRecentMs = weighed.reduce((sum, { recentMs }) => sum + recentMs, RUN_MS_MIN);
+    const share = ({ totalMs, recentMs }: (typeof weighed)[number]): number =>
+      totalMs / allMs + recentMs / allRecentMs;
+    let left = this.#bytesMax * (1 - FREED_SHARE);
+    const kept = weighed
+      .sort((a, b) => share(b) - share(a))
+      .filter(({ entry }) => (left -= entry.chargedBytes) >= 0);
+    this.#keepOnly(kept.map(({ entry }) => entry));
     this.#dropCount++;
   }
 
-  #remove(counted: StatementStatsEntry): void {
-    this.#entries.delete(keyOf(counted));
-    this.#textLength -= counted.text.length;
+  #keepOnly(entries: StatementEntry[]): void {
+    this.#entries = entries;
+    this.#slots.clear();
+    entries.forEach((entry, slot) => this.#slots.set(keyOf(entry), slot));
+    this.#bytes = entries.reduce((sum, { chargedBytes }) => sum + chargedBytes, 0);
   }
-}
-
-/**
- * Computes a statement's id from `words`. The display text is copied, because a string slice would keep the whole
- * client message in memory.
- */
-function namedBy(words: string, shown: string): Named {
-  const id = md5Hex(Buffer.from(words.slice(0, TEXT_MAX), 'utf8')).slice(0, 16);
-  return { id, text: Buffer.from(shown.slice(0, TEXT_MAX), 'utf8').toString('utf8') };
-}
-
-export function keyOf({ user, database, id }: StatementStatsEntry): string {
-  return `${user} ${database} ${id}`;
-}
-
-export function addTo(sum: StatementStatsEntry, more: StatementStatsEntry): void {
-  const calls = sum.calls + more.calls;
-  const difference = more.totalMs / more.calls - sum.totalMs / sum.calls;
-  sum.spread += more.spread + (difference ** 2 * sum.calls * more.calls) / calls;
-  sum.calls = calls;
-  sum.rows += more.rows;
-  sum.totalMs += more.totalMs;
-  sum.minMs = Math.min(sum.minMs, more.minMs);
-  sum.maxMs = Math.max(sum.maxMs, more.maxMs);
 }

@@ -420,6 +420,7 @@ export class Connection {
       parameters: rest,
       processId: this.#host.processId,
       remote: this.#socket.remote,
+      isUntracked: this.#socket.isUntracked,
       local: this.#socket.local,
       encryption,
       onFatal: (error) => this.terminate(error),

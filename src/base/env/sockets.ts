@@ -30,6 +30,8 @@ export interface StreamSocket {
   readonly remote: string | undefined;
   /** The server's address and port. */
   readonly local: string | undefined;
+  /** Set by the console. Returns true while the connection runs a report's query. */
+  readonly isUntracked?: () => boolean;
   /**
    * Queues bytes for sending. Returns false if the buffer exceeds the high-water mark, and the caller should then wait
    * for `onDrain`. The bytes must not be modified until `bufferedBytes` is 0.

@@ -25,7 +25,7 @@ import type { FeedOptions, KvFeed } from './kv-feed.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { FilterDecoder, ReadFilter } from './read-filter.ts';
 import type { ReadAdvisor } from './read-advisor.ts';
-import type { ScanPieces } from './scan-programs.ts';
+import type { ScanPieces, ScannedRows } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
 import type { KvPeers } from './peer-question.ts';
@@ -491,7 +491,7 @@ export type ScanRunner = (
   program: Uint8Array,
   rows: KvCursor,
   signal: AbortSignal,
-) => Promise<Uint8Array | undefined>;
+) => Promise<{ readonly bytes: Uint8Array; readonly rows: ScannedRows } | undefined>;
 
 export interface LatestGet {
   readonly key: Key;

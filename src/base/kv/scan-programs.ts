@@ -7,9 +7,15 @@
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { Span } from '../span.ts';
 
+/** The rows that a program has read, and how many of them passed its filter. */
+export interface ScannedRows {
+  readonly read: number;
+  readonly passed: number;
+}
+
 export type ScanPiece =
   /** The program's result for some of the rows. */
-  | { readonly kind: 'answer'; readonly bytes: Uint8Array }
+  | { readonly kind: 'answer'; readonly bytes: Uint8Array; readonly rows?: ScannedRows | undefined }
   /** A span that the program did not process. The transaction must read these rows itself. */
   | { readonly kind: 'span'; readonly span: Span };
 

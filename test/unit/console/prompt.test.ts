@@ -363,21 +363,18 @@ describe('a session', () => {
     expect(await all[1]!.query('SELECT 1')).toMatchObject({ state: 'done' });
   });
 
-  it("reads slow statements from pg_stat_statements, not from a user's view of the same name", async () => {
+  it("lists slow statements without its own queries, and not from a user's view of the same name", async () => {
     const { query, ask } = await open();
-    await query(`CREATE SCHEMA "a b"; CREATE VIEW pg_stat_statements AS
-      SELECT 'planted' AS query, 1 AS calls, 1 AS mean_exec_time, 1 AS max_exec_time, 1 AS total_exec_time`);
-    expect(await ask('activity')).toMatchObject({
-      slow: [],
-      problems: [expect.stringMatching(/CREATE EXTENSION/)],
-    });
-    expect((await query('CREATE EXTENSION pg_stat_statements SCHEMA "a b"')).error).toBeUndefined();
+    await query(`CREATE VIEW pg_stat_queries AS SELECT 'planted' AS query`);
+    await query('SELECT pg_stat_reset_queries()');
     await query('SELECT 1 AS counted');
     await ask('activity');
-    expect(await ask('activity')).toMatchObject({
-      slow: [{ query: 'SELECT $1 AS counted', calls: 1 }],
-      problems: [],
-    });
+    const { slow, problems } = (await ask('activity')) as ReportAnswer<'overview'>;
+    expect(slow.map((each) => `${each.calls} ${each.query}`).sort()).toEqual([
+      '1 SELECT $1 AS counted',
+      '1 SELECT pg_stat_reset_queries()',
+    ]);
+    expect(problems).toEqual([]);
     expect((await query('SHOW search_path')).results[0]?.rows).toEqual([['"$user", public']]);
   });
 

@@ -28,6 +28,9 @@ export class InnerSocket implements StreamSocket {
   #buffered: Buffer[] = [];
   #bufferedBytes = 0;
   #isClosed = false;
+  /** True while the connection runs a report's query. */
+  isReporting = false;
+  readonly isUntracked = (): boolean => this.isReporting;
 
   constructor({ address, encryption }: Caller, scheduler: Scheduler, client: InnerClient) {
     this.address = address;

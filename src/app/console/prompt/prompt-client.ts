@@ -78,8 +78,16 @@ export class PromptClient {
   }
 
   /** Runs a query. The connection must be open, and no other query may be running. */
-  query(sql: string, limits?: ResultLimits): Promise<QueryDone> {
-    return this.#exchange(serialize.query(sql), limits);
+  query(sql: string): Promise<QueryDone> {
+    return this.#exchange(serialize.query(sql));
+  }
+
+  /** Like `query`, for the console's own SQL, which the statement statistics leave out. */
+  async queryForReport(sql: string, limits: ResultLimits): Promise<QueryDone> {
+    this.#socket.isReporting = true;
+    const done = await this.#exchange(serialize.query(sql), limits);
+    this.#socket.isReporting = false;
+    return done;
   }
 
   cancel(): void {

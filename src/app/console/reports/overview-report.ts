@@ -9,7 +9,6 @@ import type { Activity, RunningStatement, SlowStatement } from '../api.ts';
 import { LISTED_MAX } from '../bounds.ts';
 import type { ReportPorts } from './report.ts';
 import type { Row, Viewer } from './viewer.ts';
-import { SAFE_SEARCH_PATH } from './viewer.ts';
 
 const QUERY_SHOWN_MAX = 2000;
 
@@ -18,28 +17,9 @@ const RUNNING = `
     extract(epoch FROM clock_timestamp() - query_start) * 1000
   FROM pg_stat_activity
   WHERE state <> 'idle' AND pid <> pg_backend_pid() ORDER BY query_start LIMIT ${LISTED_MAX}`;
-const STATISTICS_SCHEMA_QUERY = `
-  SELECT quote_ident(nspname) AS pg_stat_schema FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace
-  WHERE extname = 'pg_stat_statements'`;
-
-/** Builds the query for the statements with the highest total time, leaving out this file's own queries. */
-function slowStatementsQuery(schema: string): string {
-  return `
-    SELECT left(query, ${QUERY_SHOWN_MAX}), calls, mean_exec_time, max_exec_time, total_exec_time
-    FROM ${schema}.pg_stat_statements WHERE strpos(query, 'pg_stat_') = 0 AND query <> '${SAFE_SEARCH_PATH}'
-    ORDER BY total_exec_time DESC LIMIT ${LISTED_MAX}`;
-}
-
-async function slowStatements(viewer: Viewer): Promise<readonly SlowStatement[]> {
-  const what = 'Slow statements';
-  const found = await viewer.rows(what, STATISTICS_SCHEMA_QUERY);
-  const schema = found?.[0]?.[0];
-  if (typeof schema === 'string')
-    return ((await viewer.rows(what, slowStatementsQuery(schema))) ?? []).map(slowOf);
-  if (found !== undefined)
-    viewer.problems.push(`${what}: run CREATE EXTENSION pg_stat_statements to see them`);
-  return [];
-}
+const SLOW = `
+  SELECT left(query, ${QUERY_SHOWN_MAX}), calls, total_time / (calls + failures), max_time, total_time
+  FROM pg_stat_queries WHERE toplevel AND calls > 0 ORDER BY total_time DESC LIMIT ${LISTED_MAX}`;
 
 export async function overviewReport(
   viewer: Viewer,
@@ -47,7 +27,7 @@ export async function overviewReport(
 ): Promise<Activity> {
   const [waits, ranges] = await Promise.all([inspector.waits(), notableRanges()]);
   const running = (await viewer.rows('Running statements', RUNNING)) ?? [];
-  const slow = await slowStatements(viewer);
+  const slow = ((await viewer.rows('Slow statements', SLOW)) ?? []).map(slowOf);
   const most = waits.toSorted((a, b) => b.waiters.length - a.waiters.length).slice(0, LISTED_MAX);
   const keys = [...most.map(({ key }) => key), ...ranges.map(({ start }) => start)];
   const words = await inspector.describeKeys(keys, viewer.signal);

@@ -13,7 +13,7 @@ export type Row = readonly (string | null)[];
 const REPORT_MAX_MS = 6000;
 const REPORT_LIMITS: ResultLimits = { rows: 50_000, size: 16 << 20 };
 /** Pins the search path, so that no object created by another role runs with the viewer's privileges. */
-export const SAFE_SEARCH_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
+const SAFE_SEARCH_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
 
 export class Viewer {
   readonly #client: PromptClient;
@@ -46,7 +46,7 @@ export class Viewer {
   async rows(what: string, sql: string): Promise<readonly Row[] | undefined> {
     const done = this.signal.aborted
       ? undefined
-      : await this.#client.query(`${SAFE_SEARCH_PATH}; ${sql}`, REPORT_LIMITS);
+      : await this.#client.queryForReport(`${SAFE_SEARCH_PATH}; ${sql}`, REPORT_LIMITS);
     const result = done?.error === undefined ? done?.results.at(-1) : undefined;
     if (result === undefined) {
       const reason = this.signal.aborted ? undefined : done?.error?.message;

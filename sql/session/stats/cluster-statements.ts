@@ -1,0 +1,85 @@
+/** Collects the statement statistics of all nodes that respond in time, and adds them up. */
+import type { NodeId } from '../../../src/base/ids.ts';
+import { QUESTIONS } from '../questions.ts';
+import type { SessionWith } from '../state/session-context.ts';
+import { fromOlderRelease } from './older-statement-stats.ts';
+import { sumOfRuns } from './run-counts.ts';
+import type { ReportedStatement } from './statement-entry.ts';
+import { keyOf } from './statement-entry.ts';
+import type {
+  NodeStatementStats,
+  StatementSelection,
+  StatementStatsFilter,
+} from './statement-stats.ts';
+
+export type StatsContext = SessionWith<'shared.kv' | 'shared.statementCounts'>;
+
+interface NodeAnswer {
+  readonly node: NodeId;
+  readonly state: 'reporting' | 'older release' | 'no answer';
+  readonly stats: NodeStatementStats | undefined;
+}
+
+export function statsOfNodes(
+  { shared }: StatsContext,
+  selection: StatementSelection,
+): Promise<readonly NodeAnswer[]> {
+  const { kv, statementCounts } = shared;
+  const ask = async (node: NodeId): Promise<NodeAnswer> => {
+    if (node === kv.nodeId)
+      return { node, state: 'reporting', stats: statementCounts.report(selection) };
+    const answer = await kv.peers.askPeer(node, QUESTIONS.statements, { selection });
+    if (answer === undefined) return { node, state: 'no answer', stats: undefined };
+    if ('entries' in answer) return { node, state: 'reporting', stats: answer };
+    return { node, state: 'older release', stats: fromOlderRelease(answer) };
+  };
+  const nodes = new Set([kv.nodeId, ...kv.nodes().map(({ nodeId }) => nodeId)]);
+  return Promise.all(Array.from(nodes, ask));
+}
+
+export async function clusterStatements(
+  ctx: StatsContext,
+  selection: StatementSelection,
+): Promise<Iterable<ReportedStatement>> {
+  const sums = new Map<string, ReportedStatement>();
+  for (const { stats } of await statsOfNodes(ctx, selection)) {
+    for (const each of stats?.entries ?? []) {
+      const key = keyOf(each);
+      const sum = sums.get(key);
+      sums.set(key, sum === undefined ? each : merged(sum, each));
+    }
+  }
+  return sums.values();
+}
+
+/** The plan is that of the node on which the statement ran last. */
+function merged(a: ReportedStatement, b: ReportedStatement): ReportedStatement {
+  const [older, newer] = (a.lastMs ?? 0) <= (b.lastMs ?? 0) ? [a, b] : [b, a];
+  return {
+    ...a,
+    total: sumOfRuns([a.total, b.total]),
+    recent: (a.recent ?? b.recent) && sumOfRuns([a.recent, b.recent]),
+    lastMs: newer.lastMs,
+    failure: (a.failure?.atMs ?? 0) < (b.failure?.atMs ?? 0) ? b.failure : a.failure,
+    plan: latestPlan(older, newer),
+    suggestions: [...a.suggestions, ...b.suggestions],
+  };
+}
+
+function latestPlan(
+  older: ReportedStatement,
+  { plan, lastMs }: ReportedStatement,
+): ReportedStatement['plan'] {
+  if (plan === undefined || older.plan === undefined) return plan ?? older.plan;
+  // A node that has seen only the new plan does not know that it is new.
+  const knownElsewhere = plan.text === older.plan.text ? older.plan.changedMs : lastMs;
+  return { text: plan.text, changedMs: plan.changedMs ?? knownElsewhere };
+}
+
+export async function resetOnAllNodes(
+  { shared }: StatsContext,
+  place: StatementStatsFilter,
+): Promise<void> {
+  shared.statementCounts.reset(place);
+  await shared.kv.peers.askPeers(QUESTIONS.resetStatements, { place });
+}

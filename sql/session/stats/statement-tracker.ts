@@ -1,0 +1,205 @@
+/**
+ * Measures the statements of one session, and adds them to the node's statistics. A statement that runs again from a
+ * cached plan costs two readings of the clock and a few additions. Automatic retries are part of one execution.
+ */
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { SCAN_ROWS_MIN, ScanTally } from '../../exec/scan-tally.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { SharedState } from '../node/shared-state.ts';
+import type { Portal } from '../run/portal.ts';
+import type { SessionOptions } from '../session-api.ts';
+import type { Settings } from '../settings/settings.ts';
+import { countCall, countFailure } from './run-counts.ts';
+import type { StatementEntry } from './statement-entry.ts';
+
+interface TrackerContext {
+  readonly settings: Pick<Settings, 'config'>;
+  readonly options: Pick<SessionOptions, 'isUntracked'>;
+  readonly shared: Pick<SharedState, 'catalogCache' | 'env' | 'statementCounts'>;
+}
+
+/** What a portal has done before it was suspended at its row limit. */
+interface Suspended {
+  readonly ms: number;
+  readonly rows: number;
+  readonly tally: ScanTally;
+  readonly plan: Plan | undefined;
+}
+
+/** The end of a batch, and one statement's share of its time. */
+interface BatchTime {
+  readonly nowMs: number;
+  readonly ms: number;
+}
+
+const suspended = new WeakMap<Portal, Suspended>();
+
+export class StatementTracker {
+  readonly #ctx: TrackerContext;
+  readonly #isNested: boolean;
+  #tally = new ScanTally();
+  /** True from the start of a tracked statement until it has been counted. */
+  #isOpen = false;
+  #text = '';
+  #parsed: ParsedStatement | undefined;
+  #plan: Plan | undefined;
+  #user = 0;
+  #startMs = 0;
+  #earlierRows = 0;
+
+  constructor(ctx: TrackerContext, isNested = false) {
+    this.#ctx = ctx;
+    this.#isNested = isNested;
+  }
+
+  /** Where the running statement counts the rows that it reads. Undefined if it is not tracked. */
+  get tally(): ScanTally | undefined {
+    return this.#isOpen ? this.#tally : undefined;
+  }
+
+  get isEnabled(): boolean {
+    const { settings, options } = this.#ctx;
+    return settings.config.tracking !== 'none' && options.isUntracked?.() !== true;
+  }
+
+  /** Starts a statement, or another attempt if the previous one has not been counted. */
+  begin(text: string, parsed: ParsedStatement | undefined, plan?: Plan): void {
+    if (!this.#isOpen) {
+      if (!this.isEnabled) return;
+      this.#isOpen = true;
+      this.#user = this.#ctx.settings.config.user.oid;
+      this.#startMs = this.#ctx.shared.env.clock.monotonicMs();
+      this.#earlierRows = 0;
+    }
+    this.#text = text;
+    this.#parsed = parsed;
+    this.#plan = plan;
+  }
+
+  notePlan(plan: Plan): void {
+    if (this.#isOpen) this.#plan = plan;
+  }
+
+  /** Sets the measurements aside until the portal continues. */
+  suspend(portal: Portal, rows: number): void {
+    if (!this.#isOpen) return;
+    const ms = this.#ctx.shared.env.clock.monotonicMs() - this.#startMs;
+    suspended.set(portal, {
+      ms,
+      rows: this.#earlierRows + rows,
+      tally: this.#tally,
+      plan: this.#plan,
+    });
+    this.#tally = new ScanTally();
+    this.discard();
+  }
+
+  /** Continues the measurements of a suspended portal. Call it after `begin`. */
+  resume(portal: Portal): void {
+    const before = suspended.get(portal);
+    if (before === undefined || !this.#isOpen) return;
+    suspended.delete(portal);
+    this.#startMs -= before.ms;
+    this.#earlierRows = before.rows;
+    this.#tally = before.tally;
+    this.#plan = before.plan;
+  }
+
+  /** Counts the statement, which has returned or changed `rows` rows. */
+  finish(rows: number): void {
+    if (!this.#isOpen) return;
+    const nowMs = this.#ctx.shared.env.clock.monotonicMs();
+    const entry = this.#entry();
+    const ms = nowMs - this.#startMs;
+    // A row program that ran at its leader has read the row that it changed.
+    const rowsRead = Math.max(
+      this.#tally.rows,
+      this.#plan?.rowWrite?.kind === 'program' ? rows : 0,
+    );
+    countCall(entry.countsAt(nowMs), ms, this.#earlierRows + rows, rowsRead);
+    this.#close(entry, nowMs, ms);
+  }
+
+  /** Counts a single-row statement that ran in a batch. */
+  countBatched(text: string, plan: Plan, rows: number, { nowMs, ms }: BatchTime): void {
+    const entry = this.#batchedEntry(text, plan);
+    countCall(entry.countsAt(nowMs), ms, rows, plan.command === 'INSERT' ? 0 : rows);
+    this.#close(entry, nowMs, ms);
+  }
+
+  failBatched(text: string, plan: Plan, error: unknown, { nowMs, ms }: BatchTime): void {
+    const entry = this.#batchedEntry(text, plan);
+    noteFailure(entry, error, nowMs, ms, 0);
+    this.#close(entry, nowMs, ms);
+  }
+
+  /** Counts the statement as failed with the error that its caller gets. */
+  fail(error: unknown): void {
+    if (!this.#isOpen) return;
+    const nowMs = this.#ctx.shared.env.clock.monotonicMs();
+    const entry = this.#entry();
+    const ms = nowMs - this.#startMs;
+    noteFailure(entry, error, nowMs, ms, this.#tally.rows);
+    this.#close(entry, nowMs, ms);
+  }
+
+  /** Ends the statement without counting it. */
+  discard(): void {
+    this.#isOpen = false;
+    this.#tally.reset();
+    this.#text = '';
+    this.#parsed = this.#plan = undefined;
+  }
+
+  #batchedEntry(text: string, plan: Plan): StatementEntry {
+    this.#user = this.#ctx.settings.config.user.oid;
+    this.#text = text;
+    this.#plan = plan;
+    return this.#entry();
+  }
+
+  #entry(): StatementEntry {
+    const { statementCounts, catalogCache } = this.#ctx.shared;
+    const name = statementCounts.names.of(this.#text, this.#parsed, this.#plan);
+    return statementCounts.entryOf(name, this.#user, catalogCache.database, this.#isNested);
+  }
+
+  #close(entry: StatementEntry, nowMs: number, ms: number): void {
+    const outline = this.#plan?.outline;
+    const { rows, sites } = this.#tally;
+    this.discard();
+    const isReplanned = outline !== undefined && outline.signature !== entry.planSignature;
+    if (isReplanned) entry.setPlan(outline, nowMs);
+    const hasScanned = sites !== undefined && rows >= SCAN_ROWS_MIN;
+    if (hasScanned) entry.noteScans(sites, ms);
+    if (isReplanned || hasScanned || entry.chargedBytes === 0)
+      this.#ctx.shared.statementCounts.charge(entry);
+  }
+}
+
+function noteFailure(
+  entry: StatementEntry,
+  error: unknown,
+  nowMs: number,
+  ms: number,
+  rowsRead: number,
+): void {
+  countFailure(entry.countsAt(nowMs), ms, rowsRead);
+  entry.failure = {
+    sqlState: error instanceof SqlError ? error.sqlState : SQLSTATE.INTERNAL_ERROR,
+    atMs: nowMs,
+  };
+}
+
+/** Returns the row count at the end of a command tag, or 0 if it has none. */
+export function rowsOfTag(tag: string): number {
+  let rows = 0;
+  for (let at = tag.length - 1, unit = 1; at > 0; at--, unit *= 10) {
+    const digit = tag.charCodeAt(at) - 48;
+    if (digit < 0 || digit > 9) break;
+    rows += digit * unit;
+  }
+  return rows;
+}

@@ -1,0 +1,125 @@
+/** Checks the statement statistics where they depend on time, on memory or on several nodes. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import {
+  forOlderRelease,
+  fromOlderRelease,
+} from '../../../../sql/session/stats/older-statement-stats.ts';
+import {
+  countCall,
+  countFailure,
+  noRuns,
+  percentileMs,
+  spreadOf,
+  sumOfRuns,
+} from '../../../../sql/session/stats/run-counts.ts';
+import { StatementStats } from '../../../../sql/session/stats/statement-stats.ts';
+import type { Cluster } from '../../../../src/testing/index.ts';
+import { createCluster } from '../../../../src/testing/index.ts';
+
+const MINUTE = 60_000;
+
+function nodeStats(bytesMax?: number) {
+  const time = { nowMs: 0 };
+  const stats = new StatementStats(
+    { monotonicMs: () => time.nowMs, wallMs: () => time.nowMs },
+    bytesMax,
+  );
+  const ran = (text: string, ms: number | 'failed'): void => {
+    const entry = stats.entryOf(stats.names.ofText(text), 10, 1, false);
+    if (ms === 'failed') countFailure(entry.countsAt(time.nowMs), 1, 0);
+    else countCall(entry.countsAt(time.nowMs), ms, 1, 1);
+    stats.charge(entry);
+  };
+  const found = (text: string) => stats.report('all').entries.find((each) => each.text === text);
+  return { time, stats, ran, found };
+}
+
+describe("a node's statement statistics", () => {
+  it('estimates percentiles from the histograms of several nodes', () => {
+    const [fast, slow] = [noRuns(), noRuns()];
+    for (let i = 1000; i > 0; i--) countCall(i > 900 ? slow : fast, i / 10, 0, 0);
+    const both = sumOfRuns([slow, fast]);
+    for (const share of [0.5, 0.95, 0.99])
+      expect(percentileMs(both, share)! / (100 * share)).toBeCloseTo(1, 1);
+    expect(percentileMs(noRuns(), 0.5)).toBeUndefined();
+  });
+
+  it('keeps the last five to ten minutes apart from the totals', () => {
+    const { time, ran, found } = nodeStats();
+    for (; time.nowMs < 60 * MINUTE; time.nowMs += MINUTE) ran('SELECT a', 1);
+    for (; time.nowMs < 69 * MINUTE; time.nowMs += MINUTE) ran('SELECT a', 100);
+    expect(found('SELECT a')).toMatchObject({
+      total: { calls: 69, ms: 960 },
+      recent: { calls: 9, ms: 900 },
+    });
+    time.nowMs += 10 * MINUTE;
+    expect(found('SELECT a')).toMatchObject({ total: { calls: 69 }, recent: undefined });
+  });
+
+  it('keeps what was expensive in total or recently when distinct texts flood it', () => {
+    const { time, stats, ran, found } = nodeStats(100_000);
+    for (let i = 0; i < 100; i++) ran(`SELECT old${i}`, 1000 + i);
+    time.nowMs += 20 * MINUTE;
+    ran('SELECT slow_now', 500);
+    for (let i = 0; i < 500; i++) for (const ms of [0.1, 0.1]) ran(`SELECT c${i}`, ms);
+    expect(stats.report('all').entries.length).toBeLessThan(50);
+    expect(found('SELECT old99')?.total.calls).toBe(1);
+    expect(found('SELECT slow_now')?.total.calls).toBe(1);
+  });
+
+  it('exchanges successful calls with a node of release 3', () => {
+    const { stats, ran } = nodeStats();
+    for (const ms of [1, 3, 'failed'] as const) ran('SELECT a', ms);
+    ran('SELECT b', 'failed');
+    const older = forOlderRelease(stats.report('all'));
+    expect(older.statements).toMatchObject([{ text: 'SELECT a', calls: 2, totalMs: 4, spread: 2 }]);
+    expect(spreadOf(fromOlderRelease(older).entries[0]!.total)).toBe(2);
+  });
+});
+
+describe("a cluster's statement statistics", () => {
+  let cluster: Cluster;
+  beforeAll(async () => {
+    cluster = await createCluster({ time: 'virtual' });
+  });
+  afterAll(() => cluster.close());
+
+  it('include the rows that leaders discard, count a timeout, and name a silent node', async () => {
+    const [first, second] = [await cluster.node(1).connect(), await cluster.node(2).connect()];
+    const rowsOf = async (sql: string): Promise<unknown[]> =>
+      (await first.query(sql)).rows.map(Object.values);
+    await first.query(`CREATE TABLE t (id int PRIMARY KEY, n int);
+      INSERT INTO t SELECT i, i FROM generate_series(1, 2000) i`);
+    await first.query('ALTER TABLE t SPLIT AT VALUES (1000)');
+    const ranges = (await first.query('SHOW RANGES FROM TABLE t')).rows;
+    for (const [i, { range_id }] of ranges.entries())
+      await first.query(`ALTER RANGE ${Number(range_id)} TRANSFER LEADER TO ${i + 2}`);
+    const scan = 'SELECT count(*) FROM t WHERE n = 1500';
+    await first.query(scan);
+    await second.query(`SELECT count(*) FROM t; SET force_parallel_mode = on`);
+    await second.query(scan);
+    expect(JSON.stringify((await second.query(`EXPLAIN ANALYZE ${scan}`)).rows)).toContain(
+      'At Leaders',
+    );
+    expect(
+      await rowsOf(
+        `SELECT calls::int, rows_read::int, rows_needed::int FROM pg_stat_index_suggestions WHERE query ^@ 'SELECT'`,
+      ),
+    ).toEqual([[2, 4000, 2]]);
+
+    await second.query(`SET statement_timeout = '2s'`);
+    await expect(second.query('SELECT pg_sleep(9)')).rejects.toMatchObject({ code: '57014' });
+    expect(
+      await rowsOf(
+        `SELECT failures::int, last_sqlstate, round(recent_p99_time / 1000) FROM pg_stat_queries WHERE query ~ 'pg_sleep'`,
+      ),
+    ).toEqual([[1, '57014', 2]]);
+
+    await cluster.crash(3);
+    expect(await rowsOf('SELECT state FROM pg_stat_query_nodes ORDER BY node_id')).toEqual([
+      ['reporting'],
+      ['reporting'],
+      ['no answer'],
+    ]);
+  });
+});
