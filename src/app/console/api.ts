@@ -11,6 +11,7 @@ import type { ClusterSnapshot } from './cluster-snapshot.ts';
 import type { ActivityReport, ContendedLock, Signal } from './reports/activity-types.ts';
 import type { BackupsReport } from './reports/backups-types.ts';
 import type { ScenarioName } from './replay.ts';
+import type { StatementsReport } from './reports/statements-types.ts';
 
 export interface GetRoutes {
   '/console/api/about': About;
@@ -173,6 +174,7 @@ export interface Reports {
   readonly activity: ActivityReport;
   readonly backups: BackupsReport;
   readonly overview: Activity;
+  readonly statements: StatementsReport;
 }
 
 export interface ReportRequest {

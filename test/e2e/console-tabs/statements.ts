@@ -1,11 +1,36 @@
 /** Browser tests of the Statements tab. console-page.test.ts runs them. */
-import { it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { SharedConsole } from '../../support/demo-console.ts';
+import { MARKUP } from '../../support/demo-console.ts';
 
 export function testStatementsTab(shared: () => SharedConsole): void {
-  it('lists statements', async () => {
-    const { tab } = shared();
+  it('suggests an index that works, and shows the statement with its plan', async () => {
+    const { demo, tab } = shared();
+    const client = await demo.connect(2);
+    onTestFinished(() => client.close());
+    const table = `"slow ${MARKUP}"`;
+    await client.query(`CREATE TABLE ${table} AS SELECT i AS n FROM generate_series(1, 2000) i`);
     await tab.go('Statements');
-    await tab.panel('Statements').waitFor();
+    await tab.press('Reset');
+    const reset = tab.page.waitForResponse('**/session/query');
+    await tab.press('Discard the statistics');
+    await reset;
+    await client.query(`SELECT n FROM ${table} WHERE n = 1234`);
+    await tab.press('Since start or reset');
+
+    const row = tab
+      .panel('Statements')
+      .getByRole('row', { name: `SELECT n FROM ${table} WHERE n = $1` });
+    expect(await row.locator('[data-name="read per row"]').innerText()).toBe('2,000');
+    await tab.press('Details', row);
+    expect(await tab.panel('Statements').locator('.plan').innerText()).toContain('Filter: (n = ?)');
+    expect(await tab.panel('Statements').innerText()).not.toContain('CREATE TABLE');
+
+    const suggestions = tab.panel('Suggested indexes');
+    await client.query(await suggestions.locator('.index-command code').innerText());
+    await tab.page.getByLabel('Database of the statements').selectOption('postgres');
+    await suggestions.getByText('No statement has scanned').waitFor();
+    expect(await tab.page.locator('main img').count()).toBe(0);
+    await client.query(`DROP TABLE ${table}`);
   });
 }

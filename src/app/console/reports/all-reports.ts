@@ -4,9 +4,11 @@ import { activityReport } from './activity-report.ts';
 import { backupsReport } from './backups-report.ts';
 import { overviewReport } from './overview-report.ts';
 import type { Report } from './report.ts';
+import { statementsReport } from './statements-report.ts';
 
 export const REPORTS: { readonly [Name in keyof Reports]: Report<Reports[Name]> } = {
   activity: activityReport,
   backups: backupsReport,
   overview: overviewReport,
+  statements: statementsReport,
 };

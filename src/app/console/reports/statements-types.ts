@@ -1,0 +1,63 @@
+/**
+ * The data of the Statements tab. The browser code imports this file too.
+ *
+ * The report's argument has the form of a query string. `window=total` selects the totals instead of the recent window,
+ * and `database=NAME` selects one database.
+ */
+
+export interface StatementsReport {
+  /** The statements with the most time, among those that the viewer may see. */
+  readonly statements: readonly StatementSummary[];
+  /** The number and the time of all statements of the selection, including those that are not listed. */
+  readonly count: number;
+  readonly totalMs: number;
+  /** The number of statements whose text the viewer may not see. */
+  readonly hiddenCount: number;
+  /** The indexes whose statements took the most time since the last reset. */
+  readonly suggestions: readonly IndexSuggestion[];
+  readonly databases: readonly string[];
+  /** Time since the oldest counts began. */
+  readonly collectedMs: number | undefined;
+  /** False if collection is turned off for the viewer's session, and so probably for others. */
+  readonly isCollecting: boolean;
+  readonly mayReset: boolean;
+}
+
+export interface StatementSummary {
+  readonly key: string;
+  readonly queryId: string;
+  readonly query: string;
+  readonly database: string;
+  readonly user: string;
+  readonly calls: number;
+  readonly failures: number;
+  readonly lastSqlState: string | undefined;
+  readonly totalMs: number;
+  /** The percentiles are undefined if only nodes of an older release have run the statement. */
+  readonly p50Ms: number | undefined;
+  readonly p95Ms: number | undefined;
+  readonly p99Ms: number | undefined;
+  readonly maxMs: number;
+  readonly rows: number;
+  readonly rowsRead: number;
+  readonly plan: string | undefined;
+  readonly planChangedAgoMs: number | undefined;
+  /** The CREATE INDEX statements that are suggested for it. */
+  readonly commands: readonly string[];
+}
+
+export interface IndexSuggestion {
+  readonly database: string;
+  readonly table: string;
+  /** The CREATE INDEX statement, without a semicolon. */
+  readonly command: string;
+  /** The executions that would have used the index, with their time and the rows that they read from the table. */
+  readonly calls: number;
+  readonly totalMs: number;
+  readonly rowsRead: number;
+  readonly rowsNeeded: number;
+  readonly lastAgoMs: number;
+  /** The statements with the most time. Long texts are cut. */
+  readonly queries: readonly string[];
+  readonly queryCount: number;
+}
