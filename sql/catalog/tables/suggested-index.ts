@@ -1,4 +1,6 @@
-/** An index that a table lacks. It is plain data without any constant of a statement, and nodes send it to each other. */
+/**
+ * An index that a table lacks. It is plain data without any constant of a statement, and nodes send it to each other.
+ */
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { IndexDescriptor, TableDescriptor } from '../descriptors.ts';
 

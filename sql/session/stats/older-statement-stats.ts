@@ -1,4 +1,7 @@
-/** Converts statement statistics to and from the form that release 3 exchanges, which has only what `pg_stat_statements` shows. */
+/**
+ * Converts statement statistics to and from the form that release 3 exchanges, which has only what `pg_stat_statements`
+ * shows.
+ */
 import { noRuns, spreadOf } from './run-counts.ts';
 import type { NodeStatementStats } from './statement-stats.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Counts and times of the executions of one statement. They are plain data, and those of several periods or nodes can be
- * added up. Times are also kept in a histogram with logarithmic buckets, from which percentiles are estimated.
+ * Counts and times of the executions of one statement. They are plain data, and those of several periods or nodes can
+ * be added up. Times are also kept in a histogram with logarithmic buckets, from which percentiles are estimated.
  */
 
 export interface RunCounts {
@@ -22,7 +22,9 @@ export interface RunCounts {
   firstBucket: number;
 }
 
-/** Each bucket is 19% wider than the one before it. The first ends at 4 microseconds, and the last begins after an hour. */
+/**
+ * Each bucket is 19% wider than the one before it. The first ends at 4 microseconds, and the last begins after an hour.
+ */
 const BUCKETS_PER_DOUBLING = 4;
 const BUCKETS = 122;
 const SHORTEST_MS = 1 / 256;
@@ -96,7 +98,9 @@ export function spreadOf({ calls, ms, squares }: RunCounts): number {
   return calls < 2 ? 0 : Math.max(0, squares - (ms * ms) / calls);
 }
 
-/** Estimates the time that the fraction `share` of the executions did not exceed. Undefined if the histogram is empty. */
+/**
+ * Estimates the time that the fraction `share` of the executions did not exceed. Undefined if the histogram is empty.
+ */
 export function percentileMs(counts: RunCounts, share: number): number | undefined {
   const { buckets, firstBucket } = counts;
   let left = Math.ceil(share * buckets.reduce((sum, count) => sum + count, 0));
