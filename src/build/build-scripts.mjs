@@ -17,7 +17,7 @@ const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/;
 /**
  * Builds the scripts. Returns stub source code, by file path, that replaces the bundled modules in the command line.
  */
-export async function buildScripts(dist) {
+export async function buildScripts(dist, pageModuleIds) {
   const at = (file) => path.join(dist, file);
   const testing = await buildScript(at('src/testing/testing.cjs'), {
     exports: `export * from './index.js';`,
@@ -38,7 +38,7 @@ export async function buildScripts(dist) {
     },
   });
   await buildTestingEntries(at('src/testing'), testing.exports);
-  write(at('NOTICES.txt'), noticesOf([...testing.moduleIds, ...node.moduleIds]));
+  write(at('NOTICES.txt'), noticesOf([...testing.moduleIds, ...node.moduleIds, ...pageModuleIds]));
   // The stub ends up in a chunk of the command line, so `import.meta.url` is in the folder of node.cjs.
   return {
     [at('src/app/host/process/node-process.js')]: `
@@ -154,7 +154,9 @@ function noticesOf(modules) {
     const { name, version } = JSON.parse(readFileSync(path.join(dir, 'package.json'), 'utf8'));
     return [`==== ${name} ${version}`, ...licencesIn(dir)].join('\n\n');
   });
-  return ['The scripts (*.cjs) contain parts of these libraries.', ...notices].join('\n\n');
+  return ['The scripts (*.cjs) and the console contain parts of these libraries.', ...notices].join(
+    '\n\n',
+  );
 }
 
 /** Returns a package's license files, or else the license section of its README. */

@@ -19,9 +19,8 @@ export async function buildAll(root) {
   buildTypes(root, 'src/coord/index.ts');
   await buildCoordEntries(path.join(dist, 'src/coord'));
   await settleChoices(path.join(dist, 'sql/parser/grammar/choices.js'));
-  const standIns = await buildScripts(dist);
+  const standIns = await buildScripts(dist, await buildPage(root));
   await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);
-  await buildPage(root);
 }
 
 function sourcesIn(root) {

@@ -14,8 +14,8 @@ import type {
   QueryAnswer,
   QueryDone,
 } from '../../src/app/console/api.ts';
+import type { ClusterHistory } from '../../src/app/console/health/health-api.ts';
 import type { ClusterSnapshot } from '../../src/app/console/cluster-snapshot.ts';
-import { PLOTS } from '../../src/app/console/plots.ts';
 import { Command } from '../support/command.ts';
 import { httpRequest } from '../support/http-client.ts';
 import { freePorts } from '../support/free-ports.ts';
@@ -287,19 +287,23 @@ describe('in a cluster that is not a demo', () => {
       'utf8',
     );
     const named = new Set(dashboard.match(/\bquorate_\w+/g));
-    const plotted = PLOTS.flatMap(({ metric, per }) => [metric, per ?? metric]);
-    expect(plotted.filter((name) => !named.has(name))).toEqual([]);
     const { nodes } = await until('all', async () => {
       const figures: ClusterMetrics = await at.get('figures');
       return figures.nodes.length === 3 && figures;
     });
-    for (const { metrics } of nodes)
-      expect(plotted.filter((name) => !(name in metrics))).toEqual([]);
+    for (const { metrics } of nodes) expect(metrics).toHaveProperty('quorate_sql_statements_total');
+    const history = await httpRequest({
+      port: cluster.first.httpPort,
+      path: '/console/api/history?window=1h',
+    });
+    const { missing, charts } = JSON.parse(history.text) as ClusterHistory;
+    expect(missing).toEqual([]);
+    expect(charts.filter(({ title }) => !dashboard.includes(`"title": "${title}"`))).toEqual([]);
     await (await cluster.connect(2)).query("BACKUP TO 'file:all' WITH (continuous)");
     // Metrics about peers appear only from the second sample on.
     await until('all metrics', async () => {
       const { text } = await httpRequest({ port: cluster.first.httpPort, path: '/metrics' });
-      return [...named].every((name) => text.includes(`# TYPE ${name} `));
+      return [...named].every((name) => text.includes(`# TYPE ${name.replace(/_bucket$/, '')} `));
     });
   });
 

@@ -72,6 +72,7 @@ it('has the compiled program, and neither tests nor sources', () => {
     'LICENSE',
     'README.md',
     'dist/NOTICES.txt',
+    'docs/deploy/alerts.yml',
     'docs/deploy/grafana.json',
     'package.json',
     'src/bin/setup.mjs',

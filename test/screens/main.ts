@@ -38,7 +38,7 @@ async function operate(demo: DemoConsole): Promise<void> {
   await tab.ask(`ALTER TABLE accounts SPLIT AT VALUES (1), (${ACCOUNTS / 2})`);
   await tab.ask('BEGIN; UPDATE accounts SET money = 0 WHERE id = 1');
   await tab.send('UPDATE accounts SET money = money + 5 WHERE id = 1', 2);
-  await tab.go('Operate');
+  await tab.go('Health');
   const endMs = performance.now() + LOAD_MS;
   await Promise.all(
     [1, 2, 3].map(async (node) => {

@@ -233,6 +233,32 @@ describe('counters', () => {
     expect(apart.total.logSyncs).toBeGreaterThanOrEqual(apart.total.logEntries - BEING_SYNCED);
   });
 
+  it('of replication lag: grows only while a replica lacks a committed entry', async () => {
+    const { world, cluster } = await start(7);
+    const leader = leaderOf(cluster);
+    const slow = (leader % 3) + 1;
+    const lagging = () =>
+      must(cluster.at(leader).node)
+        .status()
+        .replicationLag?.filter(({ ms }) => ms > 0);
+    await world.run(5000);
+    expect(lagging()).toEqual([]);
+    cluster.at(slow).syncDelayMs = () => 3000;
+    await world.settle(write(begin(cluster, leader), ROW));
+    for (let i = 0; i < 40; i++) {
+      await world.run(50);
+      await world.settle(write(begin(cluster, leader), ROW));
+    }
+    const [lag, ...others] = must(lagging());
+    expect([lag?.nodeId, others]).toEqual([slow, []]);
+    expect(lag?.entries).toBeGreaterThan(40);
+    expect(lag?.ms).toBeGreaterThan(2000);
+    expect(lag?.ms).toBeLessThan(3000);
+    cluster.at(slow).syncDelayMs = () => 0.5;
+    await world.run(10_000);
+    expect(lagging()).toEqual([]);
+  });
+
   it('all have a description', async () => {
     const { cluster } = await start(7);
     const names = [

@@ -21,7 +21,7 @@ export function syncMsOf(node: NodeStatus): number | undefined {
   return node.recent === undefined ? averageOf(node, 'logSyncMs', 'logSyncs') : node.recent.syncMs;
 }
 
-export function loopDelayMsOf(node: NodeStatus): number | undefined {
+function loopDelayMsOf(node: NodeStatus): number | undefined {
   return node.recent === undefined
     ? averageOf(node, 'loopLateMs', 'loopSamples')
     : node.recent.loopDelayMs;
@@ -34,8 +34,8 @@ function averageOf({ counters }: NodeStatus, sum: string, count: string): number
 
 function slowDiskFindings(node: NodeStatus, nodes: readonly NodeStatus[]): readonly Finding[] {
   const syncMs = syncMsOf(node) ?? 0;
-  // The end of a sync waits for the event loop, so an overloaded CPU can explain a long sync.
-  if (syncMs < THRESHOLDS.syncMs || syncMs <= (loopDelayMsOf(node) ?? 0)) return [];
+  const delayMs = node.recent?.syncLoopDelayMs ?? loopDelayMsOf(node) ?? 0;
+  if (syncMs < THRESHOLDS.syncMs || syncMs <= delayMs * THRESHOLDS.syncLoopDelays) return [];
   const others = nodes.flatMap((each) => (each === node ? [] : (syncMsOf(each) ?? [])));
   const comparisons = [
     { ms: medianOf(others), where: 'on the other nodes' },

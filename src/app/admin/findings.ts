@@ -59,9 +59,11 @@ export const THRESHOLDS = {
   clockOffsetMs: 100,
   /** A disk is slow from this median sync time. Shared and rotating disks stay below it. */
   syncMs: 25,
-  /** A slow disk is a warning if it is this many times slower than its peers or than usual, or reaches `syncAloneMs`. */
+  /** A slow disk is a warning at this many times the time of its peers or its usual time, or at `syncAloneMs`. */
   syncRatio: 2,
   syncAloneMs: 50,
+  /** The end of a sync waits for the event loop, so a busy CPU explains a sync of this many event loop delays. */
+  syncLoopDelays: 2,
   loopDelayMs: 50,
   replicationLagMs: 5000,
   /** The 95th percentile of the last minute that is a notice, and that is a warning. */

@@ -96,6 +96,8 @@ export interface RecentStatus {
   /** The median time of the latest syncs of the Raft log, and of those in the last day. */
   readonly syncMs?: number | undefined;
   readonly usualSyncMs?: number | undefined;
+  /** The event loop delay at the time of the latest syncs. */
+  readonly syncLoopDelayMs?: number | undefined;
   /** The typical event loop delay in the last minute. */
   readonly loopDelayMs?: number | undefined;
   /** When the disk will be full, if it keeps filling as in the last hour. */

@@ -6,6 +6,7 @@
  * is a line of plain text that explains the error to the user.
  */
 import type { BackupStatus } from '../admin/status.ts';
+import type { ClusterHistory, Finding, NodeHealth, Verdict } from './health/health-api.ts';
 import type { PackedReplay } from './packed-replay.ts';
 import type { ClusterSnapshot } from './cluster-snapshot.ts';
 import type { ActivityReport, ContendedLock, Signal } from './reports/activity-types.ts';
@@ -18,6 +19,8 @@ export interface GetRoutes {
   /** The cluster snapshot. `?look=3,4` selects the ranges to show in detail. */
   '/console/api/picture': ClusterSnapshot;
   '/console/api/figures': ClusterMetrics;
+  /** The charts of the Health tab. `?window=` is `10m` (the default), `1h`, `6h` or `24h`. */
+  '/console/api/history': ClusterHistory;
 }
 
 export interface PostRoutes {
@@ -190,10 +193,7 @@ export type ReportAnswer<Name extends keyof Reports> = Reports[Name] & {
 
 /* ---------- monitoring ---------- */
 
-/**
- * The cluster's metrics at one moment. To draw plots, the client keeps earlier responses and takes differences of the
- * counters, whose names end in `_total`.
- */
+/** The cluster's metrics and health at one moment. */
 export interface ClusterMetrics {
   readonly atMs: number;
   /** The metrics of each node that responded, under their `/metrics` names. Metrics with labels are left out. */
@@ -201,21 +201,12 @@ export interface ClusterMetrics {
     readonly id: number;
     readonly metrics: Readonly<Record<string, number>>;
   }[];
-  /** Warnings for the operator, each with a suggested action. */
+  /** The texts of the findings that are more severe than a notice. */
   readonly warnings: readonly string[];
-}
-
-/** Defines a plot with one line per node. plots.ts lists the console's plots, which match those of the dashboard. */
-export interface Plot {
-  readonly title: string;
-  readonly unit: 'perSecond' | 'seconds' | 'bytes' | 'bytesPerSecond' | 'count';
-  /**
-   * The metric's name. A counter (ending in `_total`) is plotted as a rate per second, and any other metric as its
-   * value.
-   */
-  readonly metric: string;
-  /** If set, the plot shows the increase of `metric` divided by the increase of this counter, instead of a rate. */
-  readonly per?: string;
+  readonly verdict: Verdict;
+  /** The most severe first. */
+  readonly findings: readonly Finding[];
+  readonly members: readonly NodeHealth[];
 }
 
 /**

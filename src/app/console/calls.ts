@@ -6,6 +6,8 @@ import type { HttpAnswer, HttpEncryption } from '../../base/env/http.ts';
 import type { Fault, PostRoutes, ReplayRequest, SessionRequest } from './api.ts';
 import { DETAILED_RANGES_MAX } from './bounds.ts';
 import type { RangeSelection } from './cluster-snapshot.ts';
+import type { WindowName } from './health/health-api.ts';
+import { WINDOWS, isWindowName } from './health/health-api.ts';
 import { SEED_MAX, isScenario } from './replay.ts';
 import type { Signal } from './reports/activity-types.ts';
 
@@ -30,6 +32,7 @@ export type SessionCall = { readonly session: string } & (
 export type Call =
   | { readonly kind: 'about' | 'figures' }
   | { readonly kind: 'picture'; readonly look: RangeSelection }
+  | { readonly kind: 'history'; readonly window: WindowName }
   | { readonly kind: 'fault'; readonly fault: Fault }
   | { readonly kind: 'open'; readonly request: SessionRequest }
   | { readonly kind: 'replay'; readonly request: ReplayRequest }
@@ -133,6 +136,11 @@ export function parseRangeSelection(listed: string): RangeSelection {
     );
   }
   return [...new Set(ids.map(Number))].sort((a, b) => a - b);
+}
+
+export function parseWindow(name: string): WindowName {
+  if (isWindowName(name)) return name;
+  throw new Refusal(400, `"window" must be one of ${Object.keys(WINDOWS).join(', ')}`);
 }
 
 function inSession(body: Fields): { readonly session: string } {

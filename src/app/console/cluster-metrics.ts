@@ -2,11 +2,15 @@
  * Combines the metrics of all nodes, under their Prometheus names, and derives warnings for the operator. All functions
  * here are pure.
  */
-import { diagnose } from '../admin/diagnose.ts';
+import { quantileMs, totalOf } from '../../base/duration-histogram.ts';
+import { syncMsOf } from '../admin/diagnose-resources.ts';
+import { diagnose, replicationLagMs } from '../admin/diagnose.ts';
 import type { Finding } from '../admin/findings.ts';
+import { verdictOf } from '../admin/findings.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import { metricsOf } from '../node/metrics.ts';
 import type { ClusterMetrics } from './api.ts';
+import type { NodeHealth } from './health/health-api.ts';
 
 /** One node's contribution to the cluster's metrics. */
 export interface Reading {
@@ -49,20 +53,46 @@ export function clusterMetricsOf({ atMs, members, readings }: Readings): Cluster
       .filter((id) => !isHeard(id))
       .map((id) => ({ address: `node ${id}`, nodeId: id, problem: NO_RESPONSE_WARNING })),
   ]).findings;
-  const findings = [
+  const statuses = readings.map(({ status }) => status);
+  const problems = [
     ...diagnosed.filter(({ severity }) => severity !== 'notice'),
     ...unread.filter(isHeard).map((node): Finding => {
-      return {
-        id: 'no-metrics',
-        severity: 'warning',
-        node,
-        text: `node ${node} ${NO_METRICS_WARNING}`,
-      };
+      const text = `node ${node} ${NO_METRICS_WARNING}`;
+      return { id: 'no-metrics', severity: 'warning', node, text };
     }),
   ];
   return {
     atMs,
     nodes: readings.map(({ status, metrics }) => ({ id: status.nodeId, metrics })),
-    warnings: findings.map(({ text }) => text),
+    warnings: problems.map(({ text }) => text),
+    verdict: verdictOf(problems),
+    findings: [...problems, ...diagnosed.filter(({ severity }) => severity === 'notice')],
+    members: members.map((id): NodeHealth => {
+      const reading = readings.find(({ status }) => status.nodeId === id);
+      const lagMs = replicationLagMs(statuses, id);
+      if (reading !== undefined) return { ...healthOf(reading), lagMs };
+      return { id, state: isHeard(id) ? 'no metrics' : 'down', lagMs };
+    }),
+  };
+}
+
+function healthOf({ status, metrics }: Reading): NodeHealth {
+  const { recent } = status;
+  return {
+    id: status.nodeId,
+    state: status.isReady ? 'ready' : 'not ready',
+    host: status.host,
+    uptimeMs: status.uptimeMs,
+    statementsPerSecond: recent?.statementsPerSecond,
+    p99Ms: recent && quantileMs(recent.responseTimes, 0.99),
+    errors: recent && totalOf(Object.values(recent.errors)),
+    syncMs: syncMsOf(status),
+    cpuCores: recent?.cpuCores,
+    rssBytes: status.rssBytes,
+    budgetBytes: status.memory.budgetBytes,
+    diskUsedBytes: status.counters.diskUsedBytes,
+    diskFreeBytes: status.disk.freeBytes,
+    clients: status.clientCount,
+    leaders: metrics.quorate_ranges_led,
   };
 }

@@ -2,6 +2,7 @@
 import { call } from '../../../cluster/transport/peer-message.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
 import type { RecentError } from '../pgwire/client-statistics.ts';
+import type { HistoryPoints, HistoryQuery } from '../history/metrics-history.ts';
 import type { Reading } from './cluster-metrics.ts';
 import type { NodeReport, RangeSelection } from './cluster-snapshot.ts';
 import type { LedRange } from './reports/report.ts';
@@ -24,6 +25,12 @@ export const CONSOLE_MESSAGES = {
     since: 4,
     name: 'console.errors',
     purpose: "List the errors that the node's SQL clients have recently received.",
+  }),
+  history: call<HistoryQuery, HistoryPoints>({
+    ...COMMON,
+    since: 4,
+    name: 'console.history',
+    purpose: "Report a time window of the node's metrics history.",
   }),
   feeds: call<null, readonly FeedStatus[]>({
     ...COMMON,

@@ -4,6 +4,8 @@
  */
 import { nodeId } from '../../base/ids.ts';
 import type { HttpAnswer } from '../../base/env/http.ts';
+import type { HistoryPoints, HistoryQuery } from '../history/metrics-history.ts';
+import type { MetricsRecorder } from '../history/metrics-recorder.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
 import type { About } from './api.ts';
@@ -27,6 +29,7 @@ import type { NodeId } from '../../base/ids.ts';
 
 export interface ConsolePorts extends Pick<PromptPorts, 'verifyPassword'> {
   readonly node: QuorateNode;
+  readonly recorder: MetricsRecorder;
   readonly onlooker: SqlInspector;
   readonly makeReplay: MakeReplay;
   /**
@@ -61,6 +64,7 @@ export class NodeConsole {
     transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
     transport.register(CONSOLE_MESSAGES.reading, () => this.reading());
     transport.register(CONSOLE_MESSAGES.errors, () => node.recentErrors());
+    transport.register(CONSOLE_MESSAGES.history, (query) => this.history(query));
     transport.register(CONSOLE_MESSAGES.feeds, () => node.kv.openFeeds());
     transport.register(CONSOLE_MESSAGES.ranges, () => this.#ledRanges());
     this.#overview = new Overview({
@@ -69,6 +73,7 @@ export class NodeConsole {
       members: () => this.#members(),
       reportOf: (id, look) => transport.ask(nodeId(id), CONSOLE_MESSAGES.report, look),
       readingOf: (id) => transport.ask(nodeId(id), CONSOLE_MESSAGES.reading, null),
+      historyOf: (id, query) => transport.ask(nodeId(id), CONSOLE_MESSAGES.history, query),
       faults: () => undefined,
     });
     this.#prompt = new PromptSessions({
@@ -101,7 +106,11 @@ export class NodeConsole {
       this.#measureAtMs = now + MEASURE_PEERS_MS;
       node.measurePeers();
     }
-    return readingOf(node.status());
+    return readingOf(this.#ports.recorder.status());
+  }
+
+  history(query: HistoryQuery): HistoryPoints {
+    return this.#ports.recorder.points(query);
   }
 
   /** Handles a console call. Rejects with `Refusal` to report an HTTP error. */
@@ -114,6 +123,8 @@ export class NodeConsole {
         return this.#overview.snapshot(call.look);
       case 'figures':
         return this.#overview.metrics();
+      case 'history':
+        return this.#overview.history(call.window);
       case 'fault':
         throw new Refusal(
           403,

@@ -8,6 +8,9 @@ import type { HttpAnswer } from '../../base/env/http.ts';
 import { json } from './calls.ts';
 import type { Reading } from './cluster-metrics.ts';
 import { clusterMetricsOf } from './cluster-metrics.ts';
+import type { AskHistory } from './health/cluster-history.ts';
+import { clusterHistoryOf } from './health/cluster-history.ts';
+import type { WindowName } from './health/health-api.ts';
 import { mergeReports } from './merge-reports.ts';
 import type { Faults, RangeSelection, NodeReport } from './cluster-snapshot.ts';
 
@@ -18,6 +21,7 @@ export interface OverviewPorts {
   /** Fetches one node's report. Resolves to undefined if the node does not respond in time. */
   readonly reportOf: (node: number, look: RangeSelection) => Promise<NodeReport | undefined>;
   readonly readingOf: (node: number) => Promise<Reading | undefined>;
+  readonly historyOf: AskHistory;
   readonly faults: () => Faults | undefined;
 }
 
@@ -35,6 +39,9 @@ const SNAPSHOT_CACHE_MS = 80;
 const SNAPSHOT_CACHE_MS_PER_RANGE = 1;
 const METRICS_CACHE_MS = 1500;
 const METRICS_CACHE_MS_PER_RANGE = 4;
+const HISTORY_CACHE_MS = 2500;
+/** Longer windows cost more and change less, so they are kept for this share of their step. */
+const HISTORY_CACHE_STEPS = 1 / 16;
 const CACHE_ENTRIES_MAX = 16;
 
 export class Overview {
@@ -75,6 +82,15 @@ export class Overview {
         value: clusterMetricsOf({ atMs, members: ids, readings: all }),
         keepMs: Math.max(METRICS_CACHE_MS, ranges * METRICS_CACHE_MS_PER_RANGE),
       };
+    });
+  }
+
+  history(window: WindowName): Promise<HttpAnswer> {
+    return this.#cached(`history ${window}`, async () => {
+      const { clock, members, historyOf } = this.#ports;
+      const value = await clusterHistoryOf(window, clock.wallMs(), members(), historyOf);
+      const forStepMs = value.missing.length > 0 ? 0 : value.stepMs * HISTORY_CACHE_STEPS;
+      return { value, keepMs: Math.max(HISTORY_CACHE_MS, forStepMs) };
     });
   }
 

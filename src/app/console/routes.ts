@@ -6,7 +6,7 @@
 import type { HttpAnswer, HttpRequest } from '../../base/env/http.ts';
 import type { PostRoutes } from './api.ts';
 import type { CallHandler, Call, Caller } from './calls.ts';
-import { POSTS, Refusal, fieldsOf, parseRangeSelection, orRefusal } from './calls.ts';
+import { POSTS, Refusal, fieldsOf, parseRangeSelection, parseWindow, orRefusal } from './calls.ts';
 
 export interface RoutePorts {
   /** Reads one of the page's built files. Resolves to undefined if it does not exist. */
@@ -75,6 +75,11 @@ function callOf({ path, query }: HttpRequest): Call | undefined {
       return { kind: 'about' };
     case '/console/api/figures':
       return { kind: 'figures' };
+    case '/console/api/history':
+      return {
+        kind: 'history',
+        window: parseWindow(new URLSearchParams(query).get('window') ?? '10m'),
+      };
     case '/console/api/picture':
       return {
         kind: 'picture',

@@ -7,6 +7,7 @@ import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { CatalogProblem } from '../../../sql/session/catalog-check.ts';
 import type { Logger } from '../../base/env/env.ts';
 import type { HttpAnswer, HttpRequest } from '../../base/env/http.ts';
+import type { NodeStatus } from '../admin/status.ts';
 import type { RoutePorts } from '../console/routes.ts';
 import { answerConsole, isConsolePath } from '../console/routes.ts';
 import type { PasswordClient, PasswordVerdict } from '../pgwire/login/password-login.ts';
@@ -16,7 +17,8 @@ import type { QuorateNode } from './quorate-node.ts';
 
 export interface PagePorts {
   readonly log: Logger;
-  readonly node: Pick<QuorateNode, 'isReady' | 'waitsFor' | 'status' | 'measurePeers'>;
+  readonly node: Pick<QuorateNode, 'isReady' | 'waitsFor' | 'measurePeers'>;
+  readonly status: () => NodeStatus;
   readonly checkCatalogs: () => Promise<readonly CatalogProblem[]>;
   readonly logIn: (client: PasswordClient) => Promise<PasswordVerdict>;
   /**
@@ -70,7 +72,7 @@ export class NodePages {
   }
 
   async #page(path: string): Promise<HttpAnswer> {
-    const { node } = this.#ports;
+    const { node, status } = this.#ports;
     switch (path) {
       case '/health':
         return text(200, node.waitsFor === undefined ? 'alive' : `alive; ${node.waitsFor}`);
@@ -78,7 +80,7 @@ export class NodePages {
         return node.isReady ? text(200, 'ready') : text(503, 'not ready');
       case '/status':
         node.measurePeers();
-        return { status: 200, type: 'application/json', body: JSON.stringify(node.status()) };
+        return { status: 200, type: 'application/json', body: JSON.stringify(status()) };
       case '/catalog-check':
         return {
           status: 200,
@@ -87,7 +89,7 @@ export class NodePages {
         };
       case '/metrics':
         node.measurePeers();
-        return { status: 200, type: 'text/plain; version=0.0.4', body: metricsOf(node.status()) };
+        return { status: 200, type: 'text/plain; version=0.0.4', body: metricsOf(status()) };
       default:
         return text(404, 'not found');
     }

@@ -59,7 +59,7 @@ it('docs/reference/metrics.md is up to date', async () => {
           from all gateways.`,
       ]),
       prose(
-        '[Monitor a cluster](../operate/monitor.md) suggests alerts, and explains how to find a bottleneck.',
+        '[Monitor a cluster](../operate/monitor.md) has alert rules, and explains how to find a bottleneck.',
       ),
       '## Node',
       prose('These gauges come from the fields of `/status` outside `counters`.'),

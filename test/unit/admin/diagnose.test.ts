@@ -7,7 +7,9 @@ import type {
   NodeStatus,
   PeerStatus,
   QueriedNode,
+  RecentStatus,
 } from '../../../src/app/admin/status.ts';
+import { DurationHistogram } from '../../../src/base/duration-histogram.ts';
 
 const HOSTS = ['a', 'b', 'c'];
 
@@ -133,6 +135,7 @@ it.each<[Partial<BackupStatus>, string | undefined]>([
   [{ restorableAgeMs: 12_000 }, undefined],
   [{ restorableAgeMs: 86_400_000, kind: 'incremental', state: 'done' }, undefined],
   [{ restorableAgeMs: 300_000 }, 'the backup to file:a is 5 min behind'],
+  [{ feedLagMs: 300_000 }, 'the backup to file:a has a change feed that is 5 min behind'],
   [{ state: 'retrying' }, 'the backup to file:a is retrying after an error'],
   [{ state: 'failed', kind: 'full' }, 'the backup to file:a has failed'],
 ])('diagnoses the backup job %j', (job, finding) => {
@@ -146,4 +149,70 @@ it('notes the newest restorable point that any node knows, or that there is no b
   expect(backupNotes([node(1, { backups: [] })])).toEqual([expect.stringContaining('no backup')]);
   expect(findings({ backups: [] })).toEqual([]);
   expect(backupNotes([node(1)])).toEqual([]);
+});
+
+/** Returns the verdict, followed by the id, severity and node of each finding. */
+function summaryOf(nodes: readonly (NodeStatus | undefined)[]): string {
+  const { verdict, findings: found } = diagnose(
+    nodes.map((status, i) => ({ address: `${i}`, ...(status && { status }) })),
+  );
+  return [verdict, ...found.map((each) => `${each.id} ${each.severity} ${each.node ?? '-'}`)].join(
+    ', ',
+  );
+}
+
+function recently(changes: Partial<RecentStatus>): Partial<NodeStatus> {
+  return { recent: { responseTimes: [], responses: 1000, errors: {}, ...changes } };
+}
+
+function responsesOf(count: number, ms: number): Partial<NodeStatus> {
+  const histogram = new DurationHistogram();
+  for (let i = 0; i < count; i++) histogram.add(ms);
+  return recently({ responseTimes: histogram.counts });
+}
+
+it.each<[Partial<NodeStatus>, string]>([
+  [recently({ syncMs: 14 }), 'healthy'],
+  [recently({ syncMs: 32 }), 'degraded, slow-disk warning 2'],
+  [recently({ syncMs: 32, syncLoopDelayMs: 20 }), 'healthy'],
+  [recently({ errors: { '23': 3, '42': 2 } }), 'healthy'],
+  [recently({ errors: { '23': 900 } }), 'healthy, application-errors notice -'],
+  [recently({ errors: { '28': 50 } }), 'healthy, failed-logins notice -'],
+  [recently({ errors: { '40001': 40 } }), 'degraded, conflicts warning -'],
+  [recently({ errors: { '40001': 40 }, responses: 1e6 }), 'healthy, conflicts notice -'],
+  [recently({ errors: { '58': 10 }, responses: 1e6 }), 'degraded, server-errors warning -'],
+  [responsesOf(3, 5000), 'healthy'],
+  [responsesOf(100, 300), 'healthy, high-latency notice -'],
+  [responsesOf(100, 5000), 'degraded, high-latency warning -'],
+  [
+    { replicationLag: [{ nodeId: 3, entries: 9, ms: 8000 }] },
+    'degraded, replication-lag warning 3',
+  ],
+  [{ rssBytes: 0.95 * 2 ** 31 }, 'degraded, memory warning 2'],
+  [{ clientCount: 95, clientsMax: 100 }, 'degraded, connections warning 2'],
+  [{ disk: { freeBytes: 2e9, sizeBytes: 1e11 } }, 'degraded, disk-space warning 2'],
+  [{ disk: { freeBytes: 2e9, sizeBytes: 4e9 } }, 'healthy'],
+  [
+    { disk: { freeBytes: 2e10, sizeBytes: 1e11 }, ...recently({ diskFullInMs: 1e6 }) },
+    'degraded, disk-filling warning 2',
+  ],
+])('gives a verdict, case %#', (changes, expected) => {
+  expect(summaryOf([node(1), node(2, changes), node(3)])).toBe(expected);
+});
+
+it.each<[Partial<RecentStatus>, string]>([
+  [{ syncMs: 32, usualSyncMs: 30 }, 'healthy, slow-disk notice 1'],
+  [{ syncMs: 32, usualSyncMs: 2 }, 'degraded, slow-disk warning 1'],
+  [{ syncMs: 80, usualSyncMs: 80 }, 'degraded, slow-disk warning 1'],
+])('judges the disk of a single node: %j', (changes, expected) => {
+  expect(summaryOf([node(1, { peers: [], ...recently(changes) })])).toBe(expected);
+});
+
+it('is unavailable if no node serves, or if no node reaches a majority', () => {
+  const alone = (id: number): NodeStatus =>
+    node(id, { peers: node(id).peers.map((peer) => ({ ...peer, isUp: false })) });
+  expect(summaryOf([undefined])).toBe('unavailable, node-down critical -');
+  expect(summaryOf([node(1, { peers: [], isReady: false })])).toMatch(/^unavailable/);
+  expect(summaryOf([1, 2, 3].map(alone))).toMatch(/^unavailable, no-quorum critical/);
+  expect(summaryOf([node(1), node(2), alone(3)])).toMatch(/^degraded, partition warning/);
 });

@@ -121,7 +121,7 @@ beforeAll(async () => {
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
     checkCatalogs: () => Promise.resolve([]),
-    node: {} as PagePorts['node'],
+    ...({} as Pick<PagePorts, 'node' | 'status'>),
     log: silentLogger,
     logIn: (client) => logInToMonitor(sql.login, client, (...of) => passwords.stretch(...of)),
     isOwnName: () => false,

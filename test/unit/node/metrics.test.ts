@@ -34,6 +34,9 @@ const status: NodeStatus = {
   memory: { budgetBytes: 9, shares: {}, heapUsedBytes: 3, heapLimitBytes: 4, externalBytes: 1 },
   disk: { freeBytes: 10, sizeBytes: 20 },
   gcLongest: [],
+  histograms: { responses: [], syncs: [1, 2, ...new Array<number>(28).fill(0), 4] },
+  errors: { '40001': 2 },
+  replicationLag: [{ nodeId: 3, entries: 5, ms: 1500 }],
   ranges: [
     { ...range, rangeId: 1, isLeader: true },
     { ...range, rangeId: 2, isLeader: false },
@@ -75,6 +78,14 @@ it.each([
   'quorate_peer_round_trip_seconds{node="2"} 0.0005',
   'quorate_peer_clock_ahead_seconds{node="2"} -0.002',
   'quorate_disk_free_bytes 10',
+  'quorate_log_sync_duration_seconds_bucket{le="0.00015"} 3',
+  'quorate_log_sync_duration_seconds_bucket{le="+Inf"} 7',
+  'quorate_log_sync_duration_seconds_sum 1.5',
+  'quorate_log_sync_duration_seconds_count 7',
+  'quorate_sql_errors_total{class="40001"} 2',
+  'quorate_sql_errors_total{class="XX"} 0',
+  'quorate_replication_lag_seconds{node="3"} 1.5',
+  'quorate_replication_lag_entries{node="3"} 5',
   'quorate_backup_restorable_age_seconds{location="file:a"} 4.5',
   'quorate_backup_feed_lag_seconds{location="file:a"} 0.5',
   'quorate_backup_job_info{location="s3://b/c",kind="full",state="retrying"} 1',
@@ -101,7 +112,7 @@ it('each metric has one HELP line, before its values', () => {
   for (const line of lines) {
     const [, kind, name] = /^(?:# (HELP|TYPE) )?(\w+)/.exec(line) ?? [];
     if (kind === 'HELP') at = name ?? '';
-    else if (line !== '') expect(name).toBe(at);
+    else if (line !== '') expect(name?.replace(/(?<=duration_seconds)_\w+/, '')).toBe(at);
   }
   expect(lines.length).toBeGreaterThan(3 * Object.keys(new Counters()).length);
 });

@@ -59,7 +59,6 @@ afterAll(async () => {
 const node = {
   isReady: true,
   waitsFor: undefined,
-  status: () => ({ nodeId: 1 }),
   measurePeers: () => undefined,
 } as unknown as PagePorts['node'];
 
@@ -83,6 +82,7 @@ async function ask({
   const pages = new NodePages({
     checkCatalogs: () => Promise.resolve([]),
     node,
+    status: () => ({ nodeId: 1 }) as ReturnType<PagePorts['status']>,
     log: silentLogger,
     logIn: (client) => logInToMonitor(sql.login, client, (...of) => passwords.stretch(...of)),
     isOwnName: (name) => name === 'db1.example',

@@ -7,12 +7,12 @@ import type { About } from '../api.ts';
 import { ActivityView } from './activity/activity-view.tsx';
 import { BackupsView } from './backups/backups-view.tsx';
 import { DataView } from './data/data-view.tsx';
+import { HealthView } from './health/health-view.tsx';
 import { LiveView } from './live/live-view.tsx';
 import { get } from './net/requests.ts';
 import type { Login } from './net/sql-session.ts';
 import { usePoll } from './net/use-poll.ts';
 import { ViewerSessions } from './net/viewer-sessions.ts';
-import { OperateView } from './operate/operate-view.tsx';
 import { Alarm } from './parts/alarm.tsx';
 import { useLocation } from './parts/location.ts';
 import { LoginForm } from './parts/login-form.tsx';
@@ -22,7 +22,7 @@ import { StatementsView } from './statements/statements-view.tsx';
 import type { ViewProps } from './view-props.ts';
 
 const TABS: readonly { name: string; title: string; View: ComponentType<ViewProps> }[] = [
-  { name: 'health', title: 'Health', View: OperateView },
+  { name: 'health', title: 'Health', View: HealthView },
   { name: 'data', title: 'Data', View: DataView },
   { name: 'statements', title: 'Statements', View: StatementsView },
   { name: 'activity', title: 'Activity', View: ActivityView },

@@ -6,6 +6,7 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Call, Caller } from '../../console/calls.ts';
 import type { Faults, RangeSelection } from '../../console/cluster-snapshot.ts';
+import type { HistoryQuery } from '../../history/metrics-history.ts';
 
 /** The environment variable that marks a node as started by `quorate demo`. */
 export const IN_DEMO = 'QUORATE_IN_DEMO';
@@ -31,6 +32,7 @@ export type ToNode =
   | { readonly kind: 'orders'; readonly orders: FaultOrders }
   | { readonly kind: 'part'; readonly look: RangeSelection }
   | { readonly kind: 'reading' }
+  | { readonly kind: 'history'; readonly query: HistoryQuery }
   | { readonly kind: 'copies'; readonly count: number };
 
 export type ToDemo = ForwardedCall | { readonly kind: 'orders' | 'voted' };

@@ -67,6 +67,7 @@ export class DemoConsole {
       members: () => host.nodes(),
       reportOf: (node, look) => this.#queryNode(node, { kind: 'part', look }),
       readingOf: (node) => this.#queryNode(node, { kind: 'reading' }),
+      historyOf: (node, query) => this.#queryNode(node, { kind: 'history', query }),
       faults: () => this.#displayedFaults(),
     });
   }
@@ -151,6 +152,8 @@ export class DemoConsole {
         return this.#overview.snapshot(call.look);
       case 'figures':
         return this.#overview.metrics();
+      case 'history':
+        return this.#overview.history(call.window);
       case 'fault':
         if (!caller.isOwnMachine || caller.isForwarded)
           throw new Refusal(403, 'faults can be injected only from the machine that runs the demo');

@@ -73,6 +73,8 @@ export class DemoNode {
         return own.part(question.look);
       case 'reading':
         return own.reading();
+      case 'history':
+        return own.history(question.query);
       case 'call':
         return orRefusal(() => own.answer(question.call, question.caller));
       case 'copies':

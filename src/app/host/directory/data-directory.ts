@@ -15,7 +15,7 @@ const STICKY = 0o1000;
 
 /** The entries that Quorate creates. Anything else in the directory is the user's and keeps its mode. */
 const QUORATE_ENTRY =
-  /^(raft|state|lock|adding|stderr|log(\.\w+)?|node\d+|(node|cluster)\.json|cluster-id|(before|damaged|recovered)-.*)$/;
+  /^(raft|state|metrics|lock|adding|stderr|log(\.\w+)?|node\d+|(node|cluster)\.json|cluster-id|(before|damaged|recovered)-.*)$/;
 
 /** Creates the directory if it is missing, and removes the access of other users. */
 export function makeDataDirectory(dir: string): void {

@@ -53,6 +53,7 @@ import type { CallHandler } from '../../console/calls.ts';
 import type { FaultyPorts } from '../../console/demo/faulty-ports.ts';
 import { NodeConsole } from '../../console/node-console.ts';
 import { whyNoPrompt } from '../../console/prompt/prompt-access.ts';
+import { MetricsRecorder } from '../../history/metrics-recorder.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { ConfigError } from '../../node/config.ts';
 import { listenAddressesOf } from '../../node/listen-addresses.ts';
@@ -150,8 +151,10 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const passwords = new PasswordStretcher(nodeClock);
   const stretch: StretchPassword = (...hashed) => passwords.stretch(...hashed);
   const { consoleSql = demo === undefined ? 'password' : 'trust' } = config.settings;
+  const recorder = new MetricsRecorder(node);
   const own = new NodeConsole({
     node,
+    recorder,
     onlooker: sessions.inspector(),
     verifyPassword:
       consoleSql === 'trust' ? undefined : (client) => verifyPassword(node.login, client, stretch),
@@ -160,12 +163,19 @@ export async function runNode(started: NodeProcess): Promise<number> {
   });
   const answer: CallHandler =
     demo?.attach(node, own) ?? ((call, caller) => own.answer(call, caller));
-  const http = await startHttpServer(node, config, { log, certificates, answer, stretch });
+  const http = await startHttpServer(node, config, {
+    log,
+    certificates,
+    answer,
+    stretch,
+    recorder,
+  });
   const isOwnName = ownNameCheck(config, certificates);
   const etcd = await openEtcdPort(config, { node, sessions, certificates, stretch, isOwnName });
   servers.etcd = etcd;
   await node.start();
   etcd?.start();
+  recorder.start(() => NodeDisk.inBackground(path.join(dir, 'metrics')));
   repair.finish(node).catch(onFatal);
   finishRecovery(dir, node, log).catch(onFatal);
   known.catchUp(node, started.join, certificates).catch(onFatal);
@@ -198,6 +208,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
     await Promise.race([drained, nextSignal()]);
   }
   await etcd?.close();
+  void recorder.stop();
   await http.close();
   await node.stop();
   certificates?.close();
@@ -439,6 +450,7 @@ interface PageParts {
   readonly certificates: NodeCertificates | undefined;
   readonly answer: CallHandler;
   readonly stretch: StretchPassword;
+  readonly recorder: MetricsRecorder;
 }
 
 const CATALOG_CHECK_MS = 60_000;
@@ -446,12 +458,13 @@ const CATALOG_CHECK_MS = 60_000;
 function startHttpServer(
   node: QuorateNode,
   config: NodeConfig,
-  { log, certificates, answer, stretch }: PageParts,
+  { log, certificates, answer, stretch, recorder }: PageParts,
 ): Promise<HttpServer> {
   const { host, httpPort: port, settings } = config;
   const pages = new NodePages({
     log,
     node,
+    status: () => recorder.status(),
     checkCatalogs: () => checkCatalogs(node.kv, AbortSignal.timeout(CATALOG_CHECK_MS)),
     logIn: (client) => logInToMonitor(node.login, client, stretch),
     isOwnName: ownNameCheck(config, certificates),

@@ -5,7 +5,7 @@ import { performance } from 'node:perf_hooks';
 
 const MEASURE_EVERY_MS = 10_000;
 /** With very many files, the pause after a measurement is this many times its duration. */
-const PAUSE_FACTOR = 20;
+const PAUSE_FACTOR = 5;
 
 /**
  * Returns a function that returns the last measurement, or 0 before the first, and starts another if one is

@@ -33,13 +33,25 @@ const OPEN_FLAGS = fs.constants.O_RDWR | (HAS_DSYNC ? fs.constants.O_DSYNC : 0);
 
 const fdatasync = promisify(fs.fdatasync);
 
+type Mode = Pick<SyncMode, 'next' | 'note'>;
+
 export class NodeDisk implements Disk {
   readonly #directory: string;
   readonly #platform: typeof process.platform;
-  readonly #mode = new SyncMode(() => performance.eventLoopUtilization());
+  readonly #mode: Mode;
+
+  /** Returns a disk whose syncs never block the event loop, for files that no client waits for. */
+  static inBackground(directory: string): NodeDisk {
+    return new NodeDisk(directory, process.platform, { next: () => false, note: () => undefined });
+  }
 
   /** Creates the directory if necessary, and removes leftover temporary files. */
-  constructor(directory: string, platform = process.platform) {
+  constructor(
+    directory: string,
+    platform = process.platform,
+    mode: Mode = new SyncMode(() => performance.eventLoopUtilization()),
+  ) {
+    this.#mode = mode;
     this.#directory = directory;
     this.#platform = platform;
     try {
@@ -148,12 +160,12 @@ class NodeDiskFile implements DiskFile {
   readonly name: string;
   readonly #handle: fs.promises.FileHandle;
   readonly #hasDsync: boolean;
-  readonly #mode: SyncMode;
+  readonly #mode: Mode;
 
   constructor(
     name: string,
     file: { handle: fs.promises.FileHandle; hasDsync: boolean },
-    mode: SyncMode,
+    mode: Mode,
   ) {
     this.name = name;
     this.#handle = file.handle;

@@ -1,0 +1,169 @@
+/** Generates docs/deploy/alerts.yml from the conditions and thresholds that `quorate doctor` uses. */
+import path from 'node:path';
+import { expect, it } from 'vitest';
+import { FREE_BYTES_MIN } from '../../../cluster/placement/disk-space.ts';
+import type { Condition, Severity } from '../../../src/app/admin/findings.ts';
+import {
+  CONDITIONS,
+  ERROR_CONDITIONS,
+  THRESHOLDS as T,
+  errorConditionOf,
+} from '../../../src/app/admin/findings.ts';
+import {
+  ERRORS_METRIC,
+  HISTOGRAMS,
+  STATUS_GAUGES,
+  metricOf,
+} from '../../../src/app/node/metrics.ts';
+import { COUNTER_DESCRIPTIONS } from '../../../src/base/counter-descriptions.ts';
+import { ERROR_CLASS_NAMES } from '../../../src/base/error-classes.ts';
+import { ROOT } from '../../support/project-root.ts';
+
+/** An expression, the time for which it must be true, and a summary. */
+type Rule = readonly [
+  condition: Condition,
+  severity: Severity,
+  expr: string,
+  lasting: string,
+  summary: string,
+];
+
+/** The conditions that need more than the metrics contain. */
+const WITHOUT_RULE: readonly Condition[] = [
+  'no-metrics',
+  'no-redundancy',
+  'shared-host',
+  'catalog',
+];
+
+const NODE = '{{ $labels.instance }}';
+const PEER = 'node {{ $labels.node }}';
+const BACKUP = 'The backup to {{ $labels.location }}';
+const DURATION = '{{ $value | humanizeDuration }}';
+const BYTES = '{{ $value | humanize1024 }}B';
+const ERROR_WINDOW = `${T.errorWindowMs / 60_000}m`;
+const SYNC = 'quorate:log_sync_seconds:median';
+const LOOP_DELAY = 'quorate:loop_delay_seconds:mean';
+const P95 = 'quorate:sql_response_seconds:p95';
+
+const RECORDS: Readonly<Record<string, string>> = {
+  [SYNC]: 'histogram_quantile(0.5, rate(quorate_log_sync_duration_seconds_bucket[2m])) >= 0',
+  [LOOP_DELAY]: 'rate(quorate_loop_late_seconds_total[2m]) / rate(quorate_loop_samples_total[2m])',
+  [P95]: `histogram_quantile(0.95, sum by (job, le) (rate(quorate_sql_response_duration_seconds_bucket[2m])))
+    and sum by (job) (rate(quorate_sql_answers_total[2m])) * 60 >= ${T.latencyResponses}`,
+};
+
+const IS_SLOW_DISK = `${SYNC} >= ${T.syncMs / 1000} and ${SYNC} > ${T.syncLoopDelays} * ${LOOP_DELAY}`;
+const IS_VERY_SLOW_DISK = `${SYNC} >= ${T.syncAloneMs / 1000}
+  or ${SYNC} >= on (job) group_left () ${T.syncRatio} * quantile by (job) (0.25, ${SYNC})
+  or ${SYNC} >= ${T.syncRatio} * quantile_over_time(0.5, ${SYNC}[1d])`;
+const SLOW_DISK = `The disk of ${NODE} takes ${DURATION} to sync the Raft log.`;
+const SLOW_RESPONSES = `5 % of the requests take longer than ${DURATION}. See the Statements tab of the console.`;
+
+// prettier-ignore
+const RULES: readonly Rule[] = [
+  ['node-down', 'warning', 'up == 0 and on (job, instance) max_over_time(quorate_ready[1d])', '1m', `${NODE} does not answer.`],
+  ['node-down', 'critical', 'max by (job) (up) == 0 and on (job) max_over_time(quorate_ready[1d])', '1m', 'No node answers.'],
+  ['node-not-ready', 'warning', 'quorate_ready == 0', '2m', `${NODE} does not accept SQL clients.`],
+  ['no-quorum', 'critical', 'quorate_ranges_stuck > 0', '1m', `${NODE} has no quorum for {{ $value }} of its ranges.`],
+  ['under-replicated', 'warning', 'quorate_ranges_short > 0 unless quorate_ranges_stuck > 0', '2m', `Replicas are missing for {{ $value }} of the ranges that ${NODE} leads.`],
+  ['partition', 'warning', 'quorate_peer_up == 0 and on (job, node) quorate_node_info', '1m', `${NODE} cannot reach ${PEER}, which is running.`],
+  ['slow-disk', 'warning', `${IS_SLOW_DISK} and (${IS_VERY_SLOW_DISK})`, '1m', SLOW_DISK],
+  ['slow-disk', 'notice', `${IS_SLOW_DISK} unless (${IS_VERY_SLOW_DISK})`, '1m', SLOW_DISK],
+  ['disk-space', 'warning', `quorate_disk_free_bytes < ${FREE_BYTES_MIN} or (quorate_disk_free_bytes < ${T.diskFreeBytes}
+    and quorate_disk_free_bytes < ${T.diskFreeShare} * quorate_disk_size_bytes)`, '1m', `${NODE} has only ${BYTES} of free disk space.`],
+  ['disk-filling', 'warning', `predict_linear(quorate_disk_free_bytes[1h], ${T.diskFullInMs / 1000}) < 0
+    and quorate_disk_free_bytes < ${T.diskFillingShare} * quorate_disk_size_bytes`, '10m', `The disk of ${NODE} will be full within ${T.diskFullInMs / 3_600_000} hours.`],
+  ['log-lines-dropped', 'warning', 'quorate_log_lines_dropped_total > 0', '0m', `${NODE} could not write to its log file.`],
+  ['memory', 'warning', `quorate_memory_resident_bytes > ${T.memoryShare} * quorate_memory_budget_bytes`, '2m', `${NODE} uses ${BYTES} of memory, which is near its budget.`],
+  ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, so its CPU is overloaded.`],
+  ['connections', 'warning', `quorate_clients > ${T.connectionShare} * quorate_clients_max`, '1m', `${NODE} has {{ $value }} clients, which is near its limit.`],
+  ['replication-lag', 'warning', `max by (job, node) (quorate_replication_lag_seconds) > ${T.replicationLagMs / 1000}
+    and on (job, node) quorate_node_info`, '1m', `The replicas of ${PEER} are ${DURATION} behind their leaders.`],
+  ['clock-offset', 'warning', `quorate_peer_clock_ahead_seconds > ${T.clockOffsetMs / 1000}`, '2m', `The clock of ${PEER} is ${DURATION} ahead of the clock of ${NODE}.`],
+  ['slow-network', 'warning', `quorate_peer_round_trip_seconds > ${T.roundTripMs / 1000}`, '2m', `A round trip from ${NODE} to ${PEER} takes ${DURATION}.`],
+  ['high-latency', 'warning', `${P95} > ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],
+  ['high-latency', 'notice', `${P95} > ${T.latencyNoticeMs / 1000} <= ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],
+  ...errorRules(),
+  ['backup-failing', 'warning', 'max by (job) (quorate_backup_jobs_failing) > 0', '1m', 'A backup job has failed or is retrying. Run "quorate backup jobs".'],
+  ['backup-behind', 'warning', behind('quorate_backup_restorable_age_seconds'), '1m', `${BACKUP} is ${DURATION} behind.`],
+  ['feed-behind', 'warning', behind('quorate_backup_feed_lag_seconds'), '1m', `${BACKUP} has a change feed that is ${DURATION} behind.`],
+  ['node-warning', 'warning', 'quorate_warnings > 0', '1m', `${NODE} has a warning, such as an expiring certificate. Run "quorate doctor".`],
+];
+
+function behind(metric: string): string {
+  return `min by (job, location) (${metric}) > ${T.backupLagMs / 1000}
+    and on (job, location) quorate_backup_job_info{kind="continuous"}`;
+}
+
+function errorRules(): Rule[] {
+  return ERROR_CONDITIONS.flatMap(({ id, noticeFrom, warningFrom, remedy }): Rule[] => {
+    const classes = ERROR_CLASS_NAMES.filter((name) => errorConditionOf(name) === id).join('|');
+    const errors = `sum by (job) (increase(${ERRORS_METRIC.name}{class=~"${classes}"}[${ERROR_WINDOW}]))`;
+    const summary = `{{ $value | printf "%.0f" }} requests failed in the last ${T.errorWindowMs / 60_000} minutes: ${remedy}.`;
+    const isNotice = `${errors} >= ${noticeFrom}`;
+    if (warningFrom === undefined) return [[id, 'notice', isNotice, '0m', summary]];
+    const responses = `sum by (job) (increase(quorate_sql_answers_total[${ERROR_WINDOW}]))`;
+    const share = warningFrom.share === 0 ? '' : `\n>= ${warningFrom.share} * ${responses}`;
+    const isWarning = `${errors} >= ${warningFrom.count}${share}`;
+    return [
+      [id, 'warning', isWarning, '0m', summary],
+      [id, 'notice', `${isNotice}\nunless ${isWarning}`, '0m', summary],
+    ];
+  });
+}
+
+function exprLines(expr: string): string[] {
+  return ['  expr: |', ...expr.split('\n').map((line) => `    ${line.trim()}`)];
+}
+
+function alertLines([condition, severity, expr, lasting, summary]: Rule): string[] {
+  const name = `quorate-${condition}`.replaceAll(/(?:^|-)(\w)/g, (_, letter: string) =>
+    letter.toUpperCase(),
+  );
+  return [
+    `- alert: ${name}`,
+    ...exprLines(expr),
+    ...(lasting === '0m' ? [] : [`  for: ${lasting}`]),
+    `  labels: { condition: ${condition}, severity: ${severity} }`,
+    '  annotations:',
+    '    summary: |-',
+    `      ${summary}`,
+  ];
+}
+
+const YAML = [
+  '# Prometheus alert rules for the conditions that "quorate doctor" and the console report. Give each cluster its own',
+  '# job, and a scrape interval of at most 30 s. This file is generated: "npm run docs" rewrites it.',
+  'groups:',
+  '  - name: quorate',
+  '    rules:',
+  ...[
+    ...Object.entries(RECORDS).flatMap(([name, expr]) => [`- record: ${name}`, ...exprLines(expr)]),
+    ...RULES.flatMap(alertLines),
+  ].map((line) => `      ${line}`),
+  '',
+].join('\n');
+
+it('docs/deploy/alerts.yml is up to date', async () => {
+  await expect(YAML, 'run "npm run docs"').toMatchFileSnapshot(
+    path.join(ROOT, 'docs/deploy/alerts.yml'),
+  );
+});
+
+it('every condition has an alert rule', () => {
+  const missing = CONDITIONS.filter((id) => !RULES.some(([condition]) => condition === id));
+  expect(missing).toEqual(WITHOUT_RULE);
+});
+
+it('the rules use only metrics that exist', () => {
+  const known = new Set([
+    ERRORS_METRIC.name,
+    ...STATUS_GAUGES.map(([name]) => name),
+    ...HISTOGRAMS.map(({ name }) => `${name}_bucket`),
+    ...Object.values(COUNTER_DESCRIPTIONS).flatMap((topic) =>
+      Object.keys(topic).map((name) => metricOf(name).name),
+    ),
+  ]);
+  expect(YAML.match(/\bquorate_\w+/g)?.filter((name) => !known.has(name))).toEqual([]);
+});
