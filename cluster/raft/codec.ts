@@ -3,7 +3,7 @@
  * entries are copies, so that one entry does not keep a whole network frame in memory. Malformed input throws
  * `ByteDecodeError`.
  */
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, copyOf } from '../../src/base/bytes.ts';
 import type { NodeId } from '../../src/base/ids.ts';
 import type { Append, Entry, Message } from './messages.ts';
 
@@ -127,7 +127,7 @@ function decodeAppend(reader: ByteReader, from: NodeId, to: NodeId, term: number
   const count = reader.varint();
   for (let i = 1; i <= count; i++) {
     const entryTerm = reader.varint();
-    const data = Buffer.from(reader.bytes());
+    const data = copyOf(reader.bytes());
     entries.push({ index: prevIndex + i, term: entryTerm, data });
   }
   return { kind: 'append', from, to, term, prevIndex, prevTerm, commit, sentAt, entries };

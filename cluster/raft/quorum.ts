@@ -53,11 +53,10 @@ const sorted: number[] = [];
 
 function majorityValue(set: readonly NodeId[], reached: (node: NodeId) => number): number {
   if (set.length === 0) return Number.POSITIVE_INFINITY;
-  sorted.length = 0;
+  let count = 0;
   for (const node of set) {
     const value = reached(node);
-    let at = sorted.length;
-    sorted.push(value);
+    let at = count++;
     for (; at > 0 && (sorted[at - 1] ?? 0) < value; at--) sorted[at] = sorted[at - 1] ?? 0;
     sorted[at] = value;
   }

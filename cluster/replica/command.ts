@@ -9,7 +9,7 @@
  * it has not applied the entry yet.
  */
 import type { AttemptId, TxnId } from '../../src/base/ids.ts';
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, float64At } from '../../src/base/bytes.ts';
 import { assert } from '../../src/base/assert.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -187,7 +187,7 @@ export function commandKind(data: Uint8Array): Command['kind'] | undefined {
 /** Reads the timestamp of an encoded command without decoding the rest. */
 export function commandTimestamp(data: Uint8Array): Timestamp {
   if (data.length < 9) return 0 as Timestamp;
-  return new DataView(data.buffer, data.byteOffset, data.byteLength).getFloat64(1) as Timestamp;
+  return float64At(data, 1) as Timestamp;
 }
 
 /**

@@ -56,7 +56,8 @@ export class OutcomeTable {
   }
 
   #plainTs(attemptId: AttemptId): Timestamp | undefined {
-    return this.#seconds.get(secondOf(attemptTime(attemptId)))?.get(attemptId);
+    const time = attemptTime(attemptId);
+    return this.#seconds.get(secondOf(time))?.get(time, attemptId);
   }
 
   decide(attemptId: AttemptId, outcome: Outcome): void {
@@ -78,13 +79,14 @@ export class OutcomeTable {
       this.#detailed.set(attemptId, outcome);
       return;
     }
-    const second = secondOf(attemptTime(attemptId));
+    const time = attemptTime(attemptId);
+    const second = secondOf(time);
     let plain = this.#seconds.get(second);
     if (plain?.isShared !== false) {
       plain = plain?.copy() ?? new PlainOutcomes();
       this.#seconds.set(second, plain);
     }
-    plain.add(attemptId, outcome.commitTs);
+    plain.add(time, attemptId, outcome.commitTs);
   }
 
   /**
@@ -198,6 +200,8 @@ class PlainOutcomes {
   #rows: Float64Array;
   /** Hash index with linear probing. Each slot holds a row number plus one, or 0 if empty. It is at most half full. */
   #index: Int32Array;
+  /** The latest attempt time in the table. Most lookups are for a newer attempt, and need no search. */
+  #timeMax = 0;
   /** True if several ranges share this table, so that it must be copied before adding to it. */
   isShared = false;
   count = 0;
@@ -209,8 +213,8 @@ class PlainOutcomes {
     this.#index = new Int32Array(capacity * 2);
   }
 
-  get(attemptId: AttemptId): Timestamp | undefined {
-    const time = attemptTime(attemptId);
+  get(time: Timestamp, attemptId: AttemptId): Timestamp | undefined {
+    if (time > this.#timeMax) return undefined;
     const rest = restOf(attemptId);
     const rows = this.#rows;
     const mask = this.#index.length - 1;
@@ -222,10 +226,10 @@ class PlainOutcomes {
     }
   }
 
-  add(attemptId: AttemptId, commitTs: Timestamp): void {
+  add(time: Timestamp, attemptId: AttemptId, commitTs: Timestamp): void {
     if (this.count * COLUMNS === this.#rows.length) this.#grow();
     const start = this.count * COLUMNS;
-    this.#rows[start] = attemptTime(attemptId);
+    this.#rows[start] = time;
     this.#rows[start + 1] = restOf(attemptId);
     this.#rows[start + 2] = commitTs;
     this.#indexRow(this.count++);
@@ -240,6 +244,7 @@ class PlainOutcomes {
   }
 
   #indexRow(row: number): void {
+    this.#timeMax = Math.max(this.#timeMax, this.#rows[row * COLUMNS] ?? 0);
     const mask = this.#index.length - 1;
     let at = hashOf(this.#rows[row * COLUMNS + 1] ?? 0) & mask;
     while (this.#index[at] !== 0) at = (at + 1) & mask;
@@ -258,6 +263,7 @@ class PlainOutcomes {
     const copy = new PlainOutcomes(0);
     copy.#rows = this.#rows.slice();
     copy.#index = this.#index.slice();
+    copy.#timeMax = this.#timeMax;
     copy.count = this.count;
     return copy;
   }

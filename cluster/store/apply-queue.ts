@@ -23,7 +23,7 @@ export class ApplyQueue {
   take(): Entry | undefined {
     const entry = this.#entries[this.#next];
     if (entry === undefined) {
-      this.clear();
+      if (this.#next > 0) this.clear();
       return undefined;
     }
     this.#next++;

@@ -91,8 +91,8 @@ const KIND_GENERATION = 8;
 const OUTSTANDING_MAX = 100_000;
 /** A frame that reaches this size is sent at once, without waiting for the end of the event-loop iteration. */
 const FRAME_BYTES_HIGH = 1 << 20;
-/** Size of the frame header: HLC, wall clock, epoch and sequence number, eight bytes each. */
-const STAMP_BYTES = 32;
+/** Space for the frame header: HLC, wall clock, epoch and sequence number, eight bytes each. */
+const BLANK_STAMP = new Uint8Array(32);
 const EPOCH_MAX = 2 ** 52;
 /** Bounds the first call id, so that ids are small integers, which V8 handles cheaply as map keys. */
 const FIRST_ID_MAX = 2 ** 30;
@@ -135,6 +135,7 @@ export class Transport {
    */
   #lastId: number;
   #isScheduled = false;
+  #hasUnsent = false;
   #generation = 0;
   /** The handshake exchanged with each peer on connection. It must be set before `start`. */
   introduction: Introduction = { own: () => '', refusalOf: () => undefined };
@@ -360,7 +361,8 @@ export class Transport {
     }
     if (frame.length === 0) {
       // Reserve space for the stamp, which is filled in when the frame is sent.
-      for (let i = 0; i < STAMP_BYTES; i += 8) frame.f64(0);
+      frame.raw(BLANK_STAMP);
+      this.#hasUnsent = true;
       if (this.#generation > 0) {
         frame.u8(KIND_GENERATION);
         frame.varint(this.#generation);
@@ -384,19 +386,21 @@ export class Transport {
 
   /** Sends all buffered frames now, instead of at the end of the event-loop iteration. */
   flush(): void {
-    for (const [peer, frame] of this.#frames) if (frame.length > 0) this.#flush(peer);
+    if (!this.#hasUnsent) return;
+    this.#hasUnsent = false;
+    for (const peer of this.#frames.keys()) this.#flush(peer);
   }
 
   #flush(to: NodeId): void {
     const frame = this.#frames.get(to);
     if (frame === undefined || frame.length === 0) return;
-    const bytes = frame.copy();
-    bytes.writeDoubleBE(this.#ports.readHlc(), 0);
-    bytes.writeDoubleBE(this.#env.clock.wallMs(), 8);
+    frame.setF64(0, this.#ports.readHlc());
+    frame.setF64(8, this.#env.clock.wallMs());
     const seq = (this.#sentTo.get(to) ?? 0) + 1;
     this.#sentTo.set(to, seq);
-    bytes.writeDoubleBE(this.#epoch, 16);
-    bytes.writeDoubleBE(seq, 24);
+    frame.setF64(16, this.#epoch);
+    frame.setF64(24, seq);
+    const bytes = frame.copy();
     this.#env.counters.netFramesSent++;
     this.#env.counters.netBytesSent += bytes.length;
     this.#network.send(to, bytes);

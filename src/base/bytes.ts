@@ -33,6 +33,22 @@ export function asBuffer(bytes: Uint8Array): Buffer {
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** Returns a copy of the bytes. A small copy comes from Node's shared buffer pool. */
+export function copyOf(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafe(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
+const FLOAT_BYTES = new Uint8Array(8);
+const FLOAT = new DataView(FLOAT_BYTES.buffer);
+
+/** Reads a big-endian double. The caller must have checked the bounds. */
+export function float64At(bytes: Uint8Array, at: number): number {
+  for (let i = 0; i < 8; i++) FLOAT_BYTES[i] = bytes[at + i] ?? 0;
+  return FLOAT.getFloat64(0);
+}
+
 /** Copies `source[from, to)` into `target` at offset `at`. Returns the offset after the copied bytes. */
 export function copyBytes(
   source: Buffer,
@@ -66,6 +82,7 @@ export function utf8Text(bytes: Buffer, from: number, to: number): string {
 
 /** A growable output buffer, which doubles its capacity when it is full. */
 export class ByteWriter {
+  /** Never from the shared pool, so it starts at offset 0 of its `ArrayBuffer`. */
   #buffer: Buffer;
   #length = 0;
 
@@ -78,7 +95,7 @@ export class ByteWriter {
   }
 
   u8(value: number): void {
-    this.#reserve(1);
+    if (this.#length === this.#buffer.length) this.#grow(1);
     this.#buffer[this.#length++] = value;
   }
 
@@ -94,11 +111,24 @@ export class ByteWriter {
 
   f64(value: number): void {
     this.#reserve(8);
-    this.#length = this.#buffer.writeDoubleBE(value, this.#length);
+    FLOAT.setFloat64(0, value);
+    this.#buffer.set(FLOAT_BYTES, this.#length);
+    this.#length += 8;
+  }
+
+  /** Overwrites a number that `f64` has written at offset `at`. */
+  setF64(at: number, value: number): void {
+    FLOAT.setFloat64(0, value);
+    this.#buffer.set(FLOAT_BYTES, at);
   }
 
   /** Writes a non-negative safe integer as unsigned LEB128, in 1 to 8 bytes. */
   varint(value: number): void {
+    if ((value & 127) === value) this.u8(value);
+    else this.#longVarint(value);
+  }
+
+  #longVarint(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, 'varint out of range');
     this.#reserve(8);
     let rest = value;
@@ -179,9 +209,7 @@ export class ByteWriter {
    * alive.
    */
   copy(): Buffer {
-    const out = Buffer.allocUnsafe(this.#length);
-    this.#buffer.copy(out, 0, 0, this.#length);
-    return out;
+    return copyOf(new Uint8Array(this.#buffer.buffer, 0, this.#length));
   }
 
   /** Returns a view of the written bytes. The next write after `reset` overwrites it. */
@@ -194,8 +222,11 @@ export class ByteWriter {
   }
 
   #reserve(count: number): void {
+    if (this.#length + count > this.#buffer.length) this.#grow(count);
+  }
+
+  #grow(count: number): void {
     const needed = this.#length + count;
-    if (needed <= this.#buffer.length) return;
     let size = this.#buffer.length * 2;
     while (size < needed) size *= 2;
     const grown = Buffer.allocUnsafeSlow(size);
@@ -224,7 +255,7 @@ export class ByteReader {
   }
 
   u8(): number {
-    this.#need(1);
+    if (this.#offset >= this.#end) throw truncated();
     return this.#buffer[this.#offset++] ?? 0;
   }
 
@@ -237,7 +268,7 @@ export class ByteReader {
 
   f64(): number {
     this.#need(8);
-    const value = this.#buffer.readDoubleBE(this.#offset);
+    const value = float64At(this.#buffer, this.#offset);
     this.#offset += 8;
     return value;
   }
@@ -305,6 +336,10 @@ export class ByteReader {
   }
 
   #need(count: number): void {
-    if (this.#offset + count > this.#end) throw new ByteDecodeError('unexpected end of record');
+    if (this.#offset + count > this.#end) throw truncated();
   }
+}
+
+function truncated(): ByteDecodeError {
+  return new ByteDecodeError('unexpected end of record');
 }

@@ -58,9 +58,8 @@ export function makeAttemptId(at: Timestamp, node: NodeId, counter: number): Att
 
 /** Returns the timestamp in the id, normally the gateway's HLC at COMMIT. */
 export function attemptTime(id: AttemptId): Timestamp {
-  let value = 0;
-  for (let i = 0; i < 7; i++) value = value * 256 + id.charCodeAt(i);
-  return value as Timestamp;
+  const high = (id.charCodeAt(0) << 16) | (id.charCodeAt(1) << 8) | id.charCodeAt(2);
+  return (high * 0x100000000 + uint32At(id, 3)) as Timestamp;
 }
 
 export function attemptNode(id: AttemptId): NodeId {
@@ -68,9 +67,12 @@ export function attemptNode(id: AttemptId): NodeId {
 }
 
 export function attemptCounter(id: AttemptId): number {
-  let value = 0;
-  for (let i = 9; i < ATTEMPT_ID_LENGTH; i++) value = value * 256 + id.charCodeAt(i);
-  return value;
+  return uint32At(id, 9);
+}
+
+function uint32At(id: AttemptId, at: number): number {
+  const low = (id.charCodeAt(at + 1) << 16) | (id.charCodeAt(at + 2) << 8) | id.charCodeAt(at + 3);
+  return id.charCodeAt(at) * 0x1000000 + low;
 }
 
 /** Returns the gateway of a transaction. A `TxnId` has the same layout as an `AttemptId`. */

@@ -515,6 +515,11 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
     *sequence(name: string): Steps<KnownSequence> {
       const { schema, name: relation } = relationOfText(name, isCurrent);
       const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
+      // Outside a transaction block, a cached descriptor saves opening a transaction for the lookup.
+      if (ctx.block === undefined && ctx.temporary.byName(relation) === undefined) {
+        const descriptor = ctx.shared.catalogCache.inPath(schemas, relation);
+        if (descriptor?.kind === 'sequence') return { descriptor, isOwn: false };
+      }
       const found = yield* withCatalog(ctx, (catalog) =>
         catalog.newestOrUncommitted(schemas, relation),
       );

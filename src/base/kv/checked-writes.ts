@@ -75,6 +75,8 @@ export class WriteRecorder extends ProgramTxn implements KvTxn, Recorded {
   }
 }
 
+const writer = new ByteWriter(512);
+
 export class CheckedWrites implements RowProgram {
   readonly table: TableFence;
   readonly lockTimeoutMs: number;
@@ -137,8 +139,9 @@ export class CheckedWrites implements RowProgram {
 
   encode(): Uint8Array {
     const { table, unused, puts, present } = this.#recorded;
-    const out = new ByteWriter(512);
-    out.text('');
+    const out = writer;
+    out.reset();
+    out.varint(0);
     writeFence(out, table);
     out.varint(unused.length);
     for (const key of unused) out.key(key);
