@@ -5,6 +5,7 @@
  * Durability is tracked per file. Creating, renaming and removing a file are atomic and immediately durable.
  * `beforeChange` can delay a rename or removal.
  */
+import { copyOf } from '../../base/bytes.ts';
 import type { Disk, DiskFile } from '../../base/env/disk.ts';
 import { DiskError } from '../../base/env/disk.ts';
 import type { Random } from '../../base/env/env.ts';
@@ -33,6 +34,12 @@ function unshare(file: File): void {
   file.durable = Buffer.from(file.durable);
   file.current = Buffer.from(file.current);
   file.isShared = false;
+}
+
+/** Applies a write to a file's contents. Files do not grow, so bytes past the end are dropped. */
+function put({ offset, bytes }: Write, contents: Buffer): void {
+  if (offset + bytes.length <= contents.length) contents.set(bytes, offset);
+  else bytes.copy(contents, offset);
 }
 
 export class SimDisk implements Disk {
@@ -150,9 +157,9 @@ export class SimDisk implements Disk {
 
   #write(file: File, offset: number, bytes: Uint8Array): Write {
     if (this.failWrites) throw new DiskError('disk_full', 'write failed');
-    const write = { offset, bytes: Buffer.from(bytes) };
+    const write = { offset, bytes: copyOf(bytes) };
     unshare(file);
-    write.bytes.copy(file.current, offset);
+    put(write, file.current);
     // A page cache does not keep overwritten unsynced data. Update the earlier writes so that a crash cannot bring that
     // data back.
     for (const earlier of file.unsynced) file.current.copy(earlier.bytes, 0, earlier.offset);
@@ -172,7 +179,7 @@ export class SimDisk implements Disk {
     if (this.failSyncs) throw new DiskError('disk_io', 'sync failed');
     this.syncs++;
     unshare(file);
-    for (const { offset, bytes } of writes) bytes.copy(file.durable, offset);
+    for (const write of writes) put(write, file.durable);
     return undefined;
   }
 

@@ -3,6 +3,7 @@
  * simulated processes that use them. Events run in order of time and then sequence number, and all promise
  * continuations run between events. A run therefore depends only on its seed.
  */
+import { nextTick } from 'node:process';
 import { setImmediate as nextTurn } from 'node:timers';
 import { must } from '../../base/assert.ts';
 import { Counters } from '../../base/counters.ts';
@@ -53,12 +54,17 @@ export const NO_USAGE = {
   counters: {},
 };
 
+/** A run yields to the real event loop after this many events, so that signals and test timeouts still work. */
+const EVENTS_PER_TURN = 1024;
+
 export class SimWorld {
   nowMs = 0;
   readonly random: Random;
   /** Pending events, as a binary min-heap ordered by time and then sequence number. */
   readonly #events: Event[] = [];
   #number = 0;
+  /** Number of `run` calls in progress. */
+  #runCount = 0;
   /** A rolling hash of all events and their times. Two runs of one seed must produce the same hash. */
   traceHash = 0;
   /** Observer that is called between events. It must not change any simulated state. */
@@ -93,19 +99,26 @@ export class SimWorld {
    */
   async run(limitMs: number, isDone: () => boolean = () => false): Promise<boolean> {
     const end = this.nowMs + limitMs;
-    for (;;) {
-      await drainPromises();
-      this.onBetweenEvents?.();
-      if (isDone()) return true;
-      const event = this.#pop(end);
-      if (event === undefined) {
-        this.nowMs = Math.max(this.nowMs, end);
-        return isDone();
+    this.#runCount++;
+    try {
+      for (let count = 0; ; count++) {
+        // Both ways of waiting let all promise continuations run first. A tick is much cheaper, but it does so only if
+        // it is requested from a continuation, and no other run resumes in the same tick.
+        const needsTurn = count % EVENTS_PER_TURN === 0 || this.#runCount > 1;
+        await new Promise(needsTurn ? afterTurn : afterTick);
+        this.onBetweenEvents?.();
+        if (isDone()) return true;
+        const event = this.#pop(end);
+        if (event === undefined) break;
+        this.nowMs = event.at;
+        this.note(Math.floor(event.at * 1000) ^ event.number);
+        event.fn?.();
       }
-      this.nowMs = event.at;
-      this.note(Math.floor(event.at * 1000) ^ event.number);
-      event.fn?.();
+    } finally {
+      this.#runCount--;
     }
+    this.nowMs = Math.max(this.nowMs, end);
+    return isDone();
   }
 
   /** Runs events until the promise settles. Throws if that takes more than `limitMs` of virtual time. */
@@ -146,9 +159,12 @@ function isBefore(a: Event, b: Event): boolean {
   return a.at < b.at || (a.at === b.at && a.number < b.number);
 }
 
-/** Resolves after all pending microtasks have run. Any remaining work is then waiting for a simulator event. */
-function drainPromises(): Promise<void> {
-  return new Promise((resolve) => nextTurn(resolve));
+function afterTurn(resume: (value?: unknown) => void): void {
+  nextTurn(resume);
+}
+
+function afterTick(resume: (value?: unknown) => void): void {
+  nextTick(resume);
 }
 
 /**

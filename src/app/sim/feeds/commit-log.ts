@@ -21,6 +21,18 @@ function insert(list: Version[], version: Version): void {
   list.splice(at + 1, 0, version);
 }
 
+/** Returns the number of versions at or below `ts` in a list that is ordered by timestamp. */
+function countUpTo(list: readonly Version[], ts: Timestamp): number {
+  let low = 0;
+  let high = list.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (must(list[middle]).ts <= ts) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 export class CommitLog {
   readonly #byKey = new Map<Key, Version[]>();
   /** The range starts inside a table at which a fence was written. */
@@ -89,7 +101,7 @@ export class CommitLog {
 
   /** Returns the changes of the spans in `(after, upTo]`, ordered by timestamp and key. */
   changesIn(spans: readonly Span[], after: Timestamp, upTo: Timestamp): FeedChange[] {
-    const from = this.#inOrder.findLastIndex(({ ts }) => ts <= after) + 1;
+    const from = countUpTo(this.#inOrder, after);
     const changes: FeedChange[] = [];
     for (let i = from; (this.#inOrder[i]?.ts ?? Infinity) <= upTo; i++) {
       const { key, ts, value } = must(this.#inOrder[i]);
