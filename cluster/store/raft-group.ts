@@ -74,6 +74,11 @@ export interface GroupPorts {
   readonly isVotingMember: () => boolean;
 }
 
+export interface GroupOptions extends RaftOptions {
+  /** The node that gets a head start in elections. By default, it depends on the range. */
+  readonly preferredLeader?: NodeId | undefined;
+}
+
 /** A range's Raft state as recovered from the log on disk. */
 export interface GroupLog {
   readonly hardState: HardState;
@@ -106,7 +111,7 @@ export class RaftGroup {
   readonly replica: Replica;
   readonly data = new DataCondition();
   readonly #ports: GroupPorts;
-  readonly #options: RaftOptions;
+  readonly #options: GroupOptions;
   readonly #host: ReplicaHost;
   #raft: RaftNode;
   #wasLeader = false;
@@ -137,7 +142,7 @@ export class RaftGroup {
       /** Ticks since the last moment at which an earlier process of this node could have been running. */
       readonly ticks: number;
     },
-    options: RaftOptions,
+    options: GroupOptions,
   ) {
     this.#ports = ports;
     this.#host = host;
@@ -633,6 +638,8 @@ export class RaftGroup {
     }
     const ownFirst = isOwnLog ? this.#ports.log.firstIndex(this.rangeId) : undefined;
     const logFirst = ownFirst ?? boundary + 1;
+    const preferred =
+      this.#options.preferredLeader ?? pickRoundRobin(this.rangeId, state.descriptor.replicas);
     return new RaftNode(
       {
         logFirst,
@@ -645,7 +652,7 @@ export class RaftGroup {
         noopData: () => encodeCommand({ kind: 'noop', ts: this.replica.floor(this.#loggedTs()) }),
         random: this.#ports.env.random,
         election: {
-          isPreferred: pickRoundRobin(this.rangeId, state.descriptor.replicas) === this.#ports.self,
+          isPreferred: preferred === this.#ports.self,
           quietTicks,
         },
         counters: this.#ports.env.counters,

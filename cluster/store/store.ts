@@ -39,9 +39,8 @@ import { RangeState } from '../replica/range-state.ts';
 import type { ReplicaHost } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
 import { rowsAround } from '../replica/state-read.ts';
-import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftGroup } from './raft-group.ts';
-import type { GroupLog, GroupPorts, Persisting } from './raft-group.ts';
+import type { GroupLog, GroupOptions, GroupPorts, Persisting } from './raft-group.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { DamagedReplicas, unavailableIfDamaged } from './damaged-replicas.ts';
 import { ReplicaRemover } from './replica-removal.ts';
@@ -102,7 +101,7 @@ const UNKNOWN_RANGES_MAX = 10_000;
 const DESCRIPTORS_MAX = 100;
 const ALL_KEYS: Span = { start: KEY_MIN, end: KEY_MAX };
 
-export interface StoreOptions extends RaftOptions {
+export interface StoreOptions extends GroupOptions {
   /** Memory budget for the cached log tails of all ranges. Each range gets an equal share, up to `tailBytesMax`. */
   readonly tailsBytesMax: number;
   readonly quietAfterMs: number;
@@ -116,7 +115,7 @@ export class Store {
   readonly unappliedSplits: UnappliedSplits;
   readonly #ports: StorePorts;
   readonly #host: ReplicaHost;
-  readonly #options: RaftOptions;
+  readonly #options: GroupOptions;
   readonly #groups = new Map<RangeId, RaftGroup>();
   readonly #finder = new RangeFinder<RaftGroup>();
   /** Groups to visit in the next round of the Ready loop, without duplicates. */
@@ -663,7 +662,7 @@ export class Store {
  * Returns options whose `tailBytesMax` shrinks as the number of ranges grows, so that all log tails fit in
  * `tailsBytesMax`.
  */
-function withSharedTails(options: StoreOptions, ranges: { readonly size: number }): RaftOptions {
+function withSharedTails(options: StoreOptions, ranges: { readonly size: number }): GroupOptions {
   const { tailBytesMax, tailsBytesMax } = options;
   return {
     ...options,

@@ -18,6 +18,9 @@ const STATEMENTS: readonly (readonly [text: string, ...parameters: unknown[]])[]
   ['CREATE TABLE b (id serial PRIMARY KEY, a int REFERENCES a, n bigint CHECK (n > 0))'],
   ["INSERT INTO a VALUES (1, 'one'), (2, 'two')"],
   ['INSERT INTO b (a, n) VALUES ($1, $2) RETURNING id', 1, 2],
+  // A repeated statement takes a shorter path.
+  ['INSERT INTO b (a, n) VALUES ($1, $2) RETURNING id', 1, 3],
+  ['INSERT INTO b (a, n) VALUES ($1, $2) RETURNING id', 1, 4],
   ['SELECT * FROM a WHERE id = $1', 1],
   ['BEGIN; UPDATE b SET n = n + 1 WHERE id = 1; DELETE FROM a WHERE id = 2; COMMIT'],
   ['SELECT name, count(*) FROM a JOIN b ON b.a = a.id GROUP BY name ORDER BY name LIMIT 1'],

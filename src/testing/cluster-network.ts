@@ -2,7 +2,7 @@
  * The network of one test cluster. Faults take effect immediately, as with a connection reset: both ends are notified,
  * and the frames in flight are lost.
  */
-import { MemoryNetwork, linkOf } from '../app/sim/memory-network.ts';
+import { MemoryNetwork } from '../app/sim/memory-network.ts';
 import type { NetworkHandlers } from '../base/env/env.ts';
 import type { NodeId } from '../base/ids.ts';
 import { nodeId } from '../base/ids.ts';
@@ -14,7 +14,7 @@ export class ClusterNetwork extends MemoryNetwork {
   readonly #timeline: Timeline;
   readonly #nodes: readonly NodeId[];
   /** The number of times that each direction was closed. A frame is lost if it changes while the frame is in flight. */
-  readonly #closeCounts = new Map<string, number>();
+  readonly #closeCounts = new Map<number, number>();
 
   constructor(timeline: Timeline, nodes: readonly number[]) {
     super();
@@ -41,7 +41,7 @@ export class ClusterNetwork extends MemoryNetwork {
 
   protected override close(from: NodeId, to: NodeId): void {
     super.close(from, to);
-    const link = linkOf(from, to);
+    const link = this.#linkOf(from, to);
     this.#closeCounts.set(link, (this.#closeCounts.get(link) ?? 0) + 1);
   }
 
@@ -53,17 +53,21 @@ export class ClusterNetwork extends MemoryNetwork {
   ): void {
     if (!this.ports.has(to)) return;
     const sender = this.ports.get(from);
-    const link = linkOf(from, to);
+    const link = this.#linkOf(from, to);
     const closeCount = this.#closeCounts.get(link);
     const arrive = (): void => {
       if (this.ports.get(from) !== sender || this.#closeCounts.get(link) !== closeCount) return;
-      receiver()?.onFrame(from, Buffer.from(frame));
+      receiver()?.onFrame(from, frame);
     };
-    if (this.delayMs === undefined) this.#timeline.defer(arrive);
+    if (this.delayMs === undefined) this.#timeline.deliver(arrive);
     else this.#timeline.after(this.delayMs(), arrive);
   }
 
   protected notice(notify: () => void): void {
     notify();
+  }
+
+  #linkOf(from: NodeId, to: NodeId): number {
+    return from * this.#nodes.length + to;
   }
 }

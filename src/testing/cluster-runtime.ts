@@ -168,8 +168,8 @@ export class ClusterRuntime {
 
   async #takeImage(): Promise<Image> {
     const serving = [...this.#runs].filter(([node]) => this.canServe(node));
-    const isDone = trackSettled(serving.map(([, run]) => run.releaseSequenceReserves()));
-    // Usually no sequence values are reserved, and the work finishes without waking the nodes.
+    const isDone = trackSettled(serving.map(([, run]) => run.prepareForImage()));
+    // Usually there is nothing to prepare, and the nodes need not be woken.
     await promisesDrained();
     if (!isDone()) await this.timeline.settle(NOTICE_MS, isDone);
     return { storages: this.#storages(), isRaw: true };

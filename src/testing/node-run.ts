@@ -42,13 +42,14 @@ export interface NodeEnvironment {
   readonly onFatal: (error: unknown) => void;
 }
 
-/**
- * Log segments and the memtable are kept small, because every start reads the whole log and replays unflushed entries.
- */
+/** An image is taken without a checkpoint if the forks have at most this many bytes to replay. */
+const REPLAY_BYTES_MAX = 64 << 10;
+
+/** Log segments are small, because every start reads the whole log. Most tests never fill the memtable. */
 const SETTINGS: NodeSettings = {
   ...DEFAULT_SETTINGS,
   logSegmentBytes: 16 << 10,
-  memoryTableBytes: 128 << 10,
+  memoryTableBytes: 4 << 20,
   checkpointSpreadMs: 0,
   // Disable the clock guard: all nodes share one wall clock, and it can jump forward.
   maxClockAheadMs: Number.MAX_SAFE_INTEGER,
@@ -97,9 +98,11 @@ export class NodeRun {
 
   /**
    * Releases reserved sequence values, so that a node started from this storage continues its sequences without a gap.
+   * Also takes a checkpoint if that node would have a long log to replay.
    */
-  async releaseSequenceReserves(): Promise<void> {
+  async prepareForImage(): Promise<void> {
     await this.#sessions?.releaseSequenceReserves();
+    if ((this.#node?.mvcc.unflushed().bytes ?? 0) > REPLAY_BYTES_MAX) await this.checkpoint();
   }
 
   /** Takes a checkpoint, so that a node started from this storage has no log to replay. */
@@ -162,6 +165,8 @@ export class NodeRun {
           scratch,
         })),
       aloneSinceMs,
+      // Clients use node 1 by default, and a statement costs much less when its gateway is the leader.
+      preferredLeader: nodeId(1),
       isLossAccepted: () => false,
       saveMembership: (membership) => Promise.resolve(void (this.#membership = membership)),
       onRemoved: () =>

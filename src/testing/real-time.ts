@@ -2,14 +2,18 @@
  * The real clock and timers, captured when this module loads. Fake timers that a test installs later do not affect
  * them.
  */
-import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
 
 export const { setTimeout: setRealTimeout, clearTimeout: clearRealTimeout } = timers;
 const { setImmediate: setRealImmediate } = timers;
 const nextTick = process.nextTick.bind(process);
+const uptime = process.uptime.bind(process);
 
-export const realMs = performance.now.bind(performance);
+/** Reads the monotonic clock. Until V8 has optimized it, `performance.now` costs several times as much. */
+export function realMs(): number {
+  return uptime() * 1000;
+}
+
 export const realWallMs = Date.now;
 
 /** Yields to the event loop, so that other sockets and timers can run. */

@@ -79,6 +79,7 @@ export class Timeline {
    * mostly periodic.
    */
   #earlierAlarmCount: number | undefined;
+  readonly #arrivals: Task[] = [];
   readonly #tasks: Task[] = [];
   readonly #lastTasks: Task[] = [];
   /** Tasks from outside the nodes. They run only after the cluster has caught up with real time. */
@@ -92,7 +93,8 @@ export class Timeline {
   #isFlowing = false;
   #isRunning = false;
   #isStopped = false;
-  #sleep: NodeJS.Timeout | undefined;
+  /** The real timer for the next alarm. It stays set while the loop runs, because that alarm rarely changes. */
+  #sleep: { readonly untilMs: number; readonly timer: NodeJS.Timeout } | undefined;
   #waitingCount = 0;
   #socketCount = 0;
 
@@ -100,7 +102,10 @@ export class Timeline {
     this.pace = pace;
     this.#wallOffsetMs = wallMs;
     this.#onError = onError;
-    const monotonicMs = (): number => this.#nowMs + this.#flownMs();
+    const monotonicMs = (): number =>
+      this.#isFlowing
+        ? this.#nowMs + Math.min(realMs() - this.#accountedRealMs, FLOW_MAX_MS)
+        : this.#nowMs;
     const wall = (): number => monotonicMs() + this.#wallOffsetMs;
     this.clock = { monotonicMs, bootMs: monotonicMs, wallMs: wall };
   }
@@ -120,6 +125,12 @@ export class Timeline {
       if (at >= 0) this.#alarms.splice(at, 1);
     };
     return { cancel };
+  }
+
+  /** Queues the arrival of data from another node. It runs in the input phase of the next iteration. */
+  deliver(task: Task): void {
+    this.#arrivals.push(task);
+    this.#wake();
   }
 
   defer(task: Task): void {
@@ -172,7 +183,7 @@ export class Timeline {
   /** Stops the timeline permanently, and resolves all pending `advance` and `settle` calls. */
   stop(): void {
     this.#isStopped = true;
-    clearRealTimeout(this.#sleep);
+    this.#cancelSleep();
     for (const { resolve } of this.#fastForwards) resolve();
     this.#fastForwards = [];
     this.#alarms = [];
@@ -191,10 +202,6 @@ export class Timeline {
 
   get #followsReal(): boolean {
     return this.pace === 'real' || this.#socketCount > 0;
-  }
-
-  #flownMs(): number {
-    return this.#isFlowing ? Math.min(realMs() - this.#accountedRealMs, FLOW_MAX_MS) : 0;
   }
 
   /** Accounts for the real time that has passed since the last call. */
@@ -223,7 +230,6 @@ export class Timeline {
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
     this.#earlierAlarmCount = undefined;
-    clearRealTimeout(this.#sleep);
     this.#run().catch(this.#onError);
   }
 
@@ -265,7 +271,7 @@ export class Timeline {
   }
 
   #hasWork(): boolean {
-    const isDeferred = this.#tasks.length + this.#lastTasks.length > 0;
+    const isDeferred = this.#arrivals.length + this.#tasks.length + this.#lastTasks.length > 0;
     return isDeferred || this.#isInboxDue || this.#nextAlarmMs <= this.#nowMs;
   }
 
@@ -275,17 +281,22 @@ export class Timeline {
    */
   #runIteration(): void {
     if (!this.#isFlowing) this.#nowMs += ITERATION_MS;
-    const due = this.#alarms.slice(this.#placeOf(this.#nowMs)).reverse();
-    // A timer may cancel a later one, so check that each is still pending.
-    for (const alarm of due) if (alarm === this.#alarms.at(-1)) this.#alarms.pop()?.task();
+    if (this.#nextAlarmMs <= this.#nowMs) this.#runAlarms();
+    runFirst(this.#arrivals, this.#arrivals.length);
     if (this.#isInboxDue) {
       this.#earlierAlarmCount = undefined;
       this.#lastInputMs = this.#nowMs;
-      for (const task of this.#inbox.splice(0)) task();
+      runFirst(this.#inbox, this.#inbox.length);
     }
-    const lastTasks = this.#lastTasks.splice(0);
-    for (const task of this.#tasks.splice(0)) task();
-    for (const task of lastTasks) task();
+    const lastCount = this.#lastTasks.length;
+    runFirst(this.#tasks, this.#tasks.length);
+    runFirst(this.#lastTasks, lastCount);
+  }
+
+  #runAlarms(): void {
+    const due = this.#alarms.slice(this.#placeOf(this.#nowMs)).reverse();
+    // A timer may cancel a later one, so check that each is still pending.
+    for (const alarm of due) if (alarm === this.#alarms.at(-1)) this.#alarms.pop()?.task();
   }
 
   #finishFastForwards(): boolean {
@@ -348,8 +359,26 @@ export class Timeline {
 
   #goToSleep(): void {
     const isWanted = this.#waitingCount + this.#socketCount > 0;
-    if (!isWanted || !this.#followsReal || this.#alarms.length === 0) return;
-    this.#sleep = setRealTimeout(() => this.#wake(), this.#nextAlarmMs - this.#nowMs);
-    if (this.#waitingCount === 0) this.#sleep.unref();
+    const untilMs = isWanted && this.#followsReal ? this.#nextAlarmMs : Infinity;
+    if (this.#sleep?.untilMs !== untilMs) this.#cancelSleep();
+    if (untilMs === Infinity) return;
+    this.#sleep ??= { untilMs, timer: setRealTimeout(this.#onSlept, untilMs - this.#nowMs) };
+    if (this.#waitingCount === 0) this.#sleep.timer.unref();
+    else this.#sleep.timer.ref();
   }
+
+  readonly #onSlept = (): void => {
+    this.#sleep = undefined;
+    this.#wake();
+  };
+
+  #cancelSleep(): void {
+    clearRealTimeout(this.#sleep?.timer);
+    this.#sleep = undefined;
+  }
+}
+
+/** Removes the first `count` tasks from the queue and runs them. */
+function runFirst(queue: Task[], count: number): void {
+  if (count > 0) for (const task of queue.splice(0, count)) task();
 }

@@ -52,6 +52,8 @@ export interface NodePorts {
   readonly flushAnswers?: () => void;
   /** Monotonic time by which every earlier process of this member had exited. */
   readonly aloneSinceMs: number;
+  /** The node that gets a head start in the elections of its ranges. By default, the ranges prefer different nodes. */
+  readonly preferredLeader?: NodeId;
   /** Checks whether the operator has allowed a member that lost data to continue with what it has. */
   readonly isLossAccepted: () => boolean;
   /** Set only in the process that has just joined the cluster. It becomes a voting member immediately. */

@@ -470,6 +470,7 @@ export class QuorateNode {
         ...raftOptionsOf(settings),
         quietAfterMs: settings.quietAfterMs,
         tailsBytesMax: settings.raftTailsBytes,
+        preferredLeader: this.#ports.preferredLeader,
       },
     );
     transport.onRaft((from, range, bytes) => {

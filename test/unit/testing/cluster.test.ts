@@ -121,7 +121,7 @@ describe('a fork', () => {
     await expect(values(b)).rejects.toThrow('the cluster is closed');
   });
 
-  it("continues its parent's sequences, and copies more rows than a memtable holds", async () => {
+  it("continues its parent's sequences, and copies enough rows to need a checkpoint", async () => {
     const parent = await base.fork();
     await parent.query(
       "CREATE TABLE big AS SELECT g, repeat('x', 1000) FROM generate_series(1, 300) g",
@@ -130,6 +130,12 @@ describe('a fork', () => {
     for (const db of [await parent.fork(), await parent.fork(), parent]) {
       expect(await one(db, 'INSERT INTO t DEFAULT VALUES RETURNING id')).toBe(14);
       expect(await one(db, 'SELECT count(*) FROM big')).toBe('300');
+    }
+  });
+
+  it('is led by the node that its clients use, as its parent is', async () => {
+    for (const db of [base, await base.fork()]) {
+      expect((await db.query('SHOW RANGES')).rows).toMatchObject([{ leader: 1 }]);
     }
   });
 
