@@ -219,6 +219,13 @@ const EMBEDDED_FLAGS = {
 
 export type EmbeddedFlags = FlagValues<typeof EMBEDDED_FLAGS>;
 
+const INSERTS_FLAGS = {
+  repeat: integer('Number of repetitions.', 3, 1, 100),
+  count: integer('Number of inserts in each case.', 1000, 1, 1_000_000),
+} as const satisfies Flags;
+
+export type InsertsFlags = FlagValues<typeof INSERTS_FLAGS>;
+
 export const BENCH: CommandDefinition = {
   name: 'bench',
   summary: 'Run benchmarks',
@@ -367,6 +374,15 @@ export const BENCH: CommandDefinition = {
       flags: EMBEDDED_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/embedded/embedded-command.ts')).runEmbeddedCommand(flags),
+    }),
+    command({
+      name: 'inserts',
+      summary: 'Measure the CPU time of single inserts in quorate/testing',
+      details: 'Also measures PGlite if it is installed.',
+      examples: ['bench inserts --repeat 5'],
+      flags: INSERTS_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/embedded/inserts-command.ts')).runInsertsCommand(flags),
     }),
     command({
       name: 'round-trips',
