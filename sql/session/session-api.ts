@@ -112,7 +112,7 @@ export interface SessionOptions {
   readonly processId: number;
   /** The client's address and port, such as `127.0.0.1:40312`. */
   readonly remote?: string | undefined;
-  /** Returns true while the session runs the console's own queries, which the statement statistics leave out. */
+  /** Returns true while the session runs the console's own queries, which statistics and metrics leave out. */
   readonly isUntracked?: (() => boolean) | undefined;
   /** The server's address and port for this connection. */
   readonly local?: string | undefined;

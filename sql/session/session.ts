@@ -509,7 +509,7 @@ export class QuorateSession implements Session {
   *#runOne(job: Job, mode: RunMode): Steps<void> {
     const ctx = this.#ctx;
     const traits = statementKind(job.parsed.statement.kind);
-    ctx.shared.env.counters.sqlStatements++;
+    if (ctx.options.isUntracked?.() !== true) ctx.shared.env.counters.sqlStatements++;
     if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
       throw ctx.block.abortedBy ?? inFailedTransaction();
     const { start, end } = job.parsed;

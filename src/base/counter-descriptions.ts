@@ -104,7 +104,8 @@ export const COUNTER_DESCRIPTIONS = {
   },
   'SQL clients': {
     sqlMessages: 'Protocol messages received from SQL clients.',
-    sqlStatements: 'Statements executed, including retries.',
+    sqlStatements:
+      "Statements executed, including retries. Those behind the console's tabs do not count.",
     sqlPlans: 'Plans built. A statement that finds its plan in the cache builds none.',
     sqlPipelined:
       'Statements executed in one batch with an earlier pipelined statement of the same client.',

@@ -58,6 +58,7 @@ export interface Sample extends Readonly<Measurements> {
 
 /** Bounds the size of a sample in a large cluster. */
 const LAGS_MAX = 8;
+const RESPONSE_KEYS = [...BUCKET_BOUNDS_MS, Infinity].map((_, bucket): SumKey => `r${bucket}`);
 
 export function measurementsBetween(before: NodeStatus, now: NodeStatus, ms: number): Measurements {
   const sums: Values<SumKey> = {};
@@ -104,7 +105,7 @@ export function merged(all: readonly Readonly<Measurements>[]): Measurements {
 }
 
 export function responseTimesOf({ sums }: Measurements): number[] {
-  return Array.from({ length: BUCKET_BOUNDS_MS.length + 1 }, (_, i) => sums[`r${i}`] ?? 0);
+  return RESPONSE_KEYS.map((key) => sums[key] ?? 0);
 }
 
 export function perSecond({ sums, ms }: Measurements, key: SumKey): number | undefined {

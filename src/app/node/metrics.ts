@@ -192,9 +192,12 @@ function perPeer(read: (peer: PeerStatus) => number | undefined): (status: NodeS
     });
 }
 
+/** A node that leads no range reports zero for itself, so that the metric exists on every node. */
 function perReplica(read: (lag: ReplicationLag) => number): (status: NodeStatus) => Sample[] {
-  return ({ replicationLag = [] }) =>
-    replicationLag.map((lag) => [{ node: lag.nodeId }, read(lag)]);
+  return ({ nodeId, replicationLag }) =>
+    replicationLag?.length === 0
+      ? [[{ node: nodeId }, 0]]
+      : (replicationLag ?? []).map((lag) => [{ node: lag.nodeId }, read(lag)]);
 }
 
 function perBackup(

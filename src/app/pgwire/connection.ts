@@ -476,7 +476,7 @@ export class Connection {
 
   #sendError(fields: ErrorFields): void {
     const isLogin = this.#session === undefined;
-    if (!this.#isClosed)
+    if (!this.#isClosed && this.#socket.isUntracked?.() !== true)
       this.#host.statistics.countError(fields.sqlState, this.#login.names, isLogin);
     this.#encoder.abandon();
     this.#encoder.report('E', fields);
@@ -498,7 +498,8 @@ export class Connection {
 
   #countAnswer(): void {
     const { statistics, login } = this.#host;
-    statistics.countResponse(login.env.clock.monotonicMs() - this.#requestStartMs);
+    if (this.#socket.isUntracked?.() !== true)
+      statistics.countResponse(login.env.clock.monotonicMs() - this.#requestStartMs);
     this.#requestStartMs = NaN;
   }
 

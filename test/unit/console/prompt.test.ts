@@ -448,6 +448,16 @@ describe('a session', () => {
     expect(await seenBy('watcher')).toEqual(['23505 6', '28P01 4', '42601 2']);
   });
 
+  it("counts the prompt's statements in the node's metrics, but not those of a report", async () => {
+    const viewer = await open();
+    const counts = () => [sql.counters.sqlStatements, sql.counters.sqlAnswers];
+    const before = counts();
+    await viewer.ask('report', { name: 'activity' });
+    expect(counts()).toEqual(before);
+    await viewer.query('SELECT 1');
+    expect(counts()).toEqual(before.map((count) => count + 1));
+  });
+
   it('shows backups to monitors, their errors to superusers, and names the nodes that did not answer', async () => {
     const seenBy = async (user: string) =>
       (await open({ user, password: 'x' })).ask('report', { name: 'backups' });
