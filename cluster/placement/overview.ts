@@ -7,7 +7,7 @@ import type { NodeId } from '../../src/base/ids.ts';
 import { withPort } from '../../src/base/ip-address.ts';
 import type { Span } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan, spanContains, spansOverlap } from '../../src/base/span.ts';
-import type { NodeOverview, RangeOverview } from '../../src/base/kv/cluster-admin.ts';
+import type { ClusterAdmin, NodeOverview, RangeOverview } from '../../src/base/kv/cluster-admin.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import { replicaNodesOf, isSettled } from '../protocol/range-descriptor.ts';
@@ -94,6 +94,11 @@ export class Overview {
         leaders: health === 'up' ? (leaders.get(id) ?? 0) : 0,
       };
     });
+  }
+
+  async rangeBounds(): ReturnType<ClusterAdmin['rangeBounds']> {
+    const reports = await this.#collectReports(undefined);
+    return reports.map(({ descriptor }) => descriptor).sort((a, b) => (a.start < b.start ? -1 : 1));
   }
 
   async showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]> {

@@ -127,6 +127,10 @@ export class Placement implements ClusterAdmin {
     return this.#overview.showNodes();
   }
 
+  rangeBounds(): ReturnType<ClusterAdmin['rangeBounds']> {
+    return this.#overview.rangeBounds();
+  }
+
   showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]> {
     return this.#overview.showRanges(span, signal);
   }

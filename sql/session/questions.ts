@@ -16,6 +16,7 @@ import type {
   StatementSelection,
   StatementStatsFilter,
 } from './stats/statement-stats.ts';
+import type { NodeStatusReport } from './session-api.ts';
 
 function question<Request extends object, Reply>(
   declared: PeerQuestion<Request, Reply>,
@@ -28,6 +29,12 @@ export const QUESTIONS = {
     kind: 'sessions',
     since: 2,
     purpose: "List the node's sessions and lock queues.",
+  }),
+  status: question<object, NodeStatusReport | undefined>({
+    kind: 'status',
+    since: 4,
+    timeoutMs: 3000,
+    purpose: "Report the node's status, as `/status` does.",
   }),
   signal: question<SignalRequest, SignalResult>({
     kind: 'signal',

@@ -318,6 +318,12 @@ export interface PasswordExchange {
   final(message: Uint8Array): string | undefined;
 }
 
+/** A node's status for `SHOW CLUSTER STATUS`. The SQL layer passes it on without reading it. */
+export interface NodeStatusReport {
+  readonly nodeId: number;
+  readonly json: string;
+}
+
 /** The client authentication rules, as a superuser can inspect and reload them through SQL. */
 export interface ClientRules {
   /** Returns the rules as currently written, with any errors. They may differ from the rules in effect. */

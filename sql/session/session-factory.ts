@@ -77,6 +77,8 @@ export interface SessionFactoryOptions {
   readonly isReady?: () => boolean;
   /** The client authentication rules. Omitted if there are none that could be reloaded. */
   readonly clientRules?: ClientRules;
+  /** Reports this node's status. Without it, `SHOW CLUSTER STATUS` fails. */
+  readonly nodeStatus?: SharedState['nodeStatus'];
   /** Spill files for data that does not fit in memory. Without them, such statements fail. */
   readonly scratch?: ScratchFiles;
   /** The node's backup service. Without it, the statements for backups and restores fail. */
@@ -110,6 +112,7 @@ export class SqlSessionFactory implements SessionFactory {
       changes: new ChangeCounts(),
       planner: options.planner,
       clientRules: options.clientRules,
+      nodeStatus: options.nodeStatus,
       scratch: options.scratch,
       backups: options.backups,
       callRunner: options.callRunner,

@@ -17,6 +17,8 @@ export function localCluster(kv: Pick<KvClient, 'nodes' | 'listRanges'>): Cluste
       const shown = { address: '', state: 'active', replicas: length, leaders: length } as const;
       return kv.nodes().map((node) => ({ ...node, ...shown }));
     },
+    rangeBounds: () =>
+      kv.listRanges({ start: KEY_MIN, end: KEY_MAX }, new AbortController().signal),
     async showRanges(span, signal) {
       return (await kv.listRanges(span, signal)).map((range) => ({ ...range, why: undefined }));
     },

@@ -142,7 +142,7 @@ export const SIGNAL_BACKEND = 4200;
 export const CHECKPOINT = 4544;
 export const READ_ALL_SETTINGS = 3374;
 export const READ_ALL_STATS = 3375;
-const MONITOR = 3373;
+export const MONITOR = 3373;
 const SCAN_TABLES = 3377;
 
 export const PREDEFINED: readonly Role[] = [
@@ -202,7 +202,7 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forSuperusers('pg_reload_conf()'),
   forSuperusers('pg_stat_reset_conflicts()'),
   forSuperusers('pg_stat_reset_queries()'),
-  forSuperusers('quorate_check_catalog()'),
+  forMonitors('quorate_check_catalog()'),
   ...['', '26', '26,26', '26,26,20'].map((types) =>
     forSuperusers(`pg_stat_statements_reset(${types})`),
   ),

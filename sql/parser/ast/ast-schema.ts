@@ -568,6 +568,14 @@ export interface ShowNodes {
   readonly kind: 'show nodes';
   readonly position: number;
 }
+export interface ShowClusterStatus {
+  readonly kind: 'show cluster status';
+  readonly position: number;
+}
+export interface ShowRangesByTable {
+  readonly kind: 'show ranges by table';
+  readonly position: number;
+}
 /** `SHOW RANGES [FROM TABLE t | FROM INDEX i]`. Without FROM, the statement lists all ranges. */
 export interface ShowRanges {
   readonly kind: 'show ranges';

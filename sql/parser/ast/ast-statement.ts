@@ -30,7 +30,9 @@ import type {
   CreateTableAs,
   CreateView,
   Drop,
+  ShowClusterStatus,
   ShowNodes,
+  ShowRangesByTable,
   ShowRanges,
   StorageParameter,
 } from './ast-schema.ts';
@@ -69,6 +71,8 @@ export type Statement =
   | AlterCluster
   | BackupStatement
   | ShowNodes
+  | ShowClusterStatus
+  | ShowRangesByTable
   | ShowRanges
   | Begin
   | Commit

@@ -63,6 +63,7 @@ export function answerPeers(shared: SharedState): void {
       return true;
     });
   peers.onQuestion(QUESTIONS.sessions, () => localNodeView(shared));
+  peers.onQuestion(QUESTIONS.status, () => shared.nodeStatus?.());
   peers.onQuestion(QUESTIONS.signal, (request) => signalHere(shared, request));
   peers.onQuestion(QUESTIONS.statements, ({ selection }) =>
     selection === undefined

@@ -68,6 +68,11 @@ export class TableDirectoryReader {
     }
   }
 
+  /** Reads at the present, and keeps nothing for a later read. */
+  readOnce(signal: AbortSignal): Promise<TableDirectory | undefined> {
+    return this.read(signal).finally(() => this.#expiry?.cancel());
+  }
+
   *#directory(txn: KvTxn, cache: Cache): Steps<TableDirectory> {
     const key = FIRST_KEYS.descriptor(ROLES_ID);
     const value = yield* wait(txn.get(key, undefined));

@@ -18,7 +18,7 @@ import type { PointTexts } from '../run/point-texts.ts';
 import type { UnnamedStatements } from '../run/unnamed-statements.ts';
 import type { SequenceAllocator } from '../sequences/sequence-allocator.ts';
 import type { SequenceReserves } from '../sequences/sequence-reserves.ts';
-import type { ClientRules } from '../session-api.ts';
+import type { ClientRules, NodeStatusReport } from '../session-api.ts';
 import type { SessionEnv } from '../session-env.ts';
 import type { StatementCache } from '../run/statement-cache.ts';
 import type { SystemCatalogs } from '../catalog/system-catalogs.ts';
@@ -69,6 +69,7 @@ export interface SharedState {
   readonly planner: StatementPlanner;
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;
+  readonly nodeStatus: (() => NodeStatusReport | undefined) | undefined;
   readonly scratch: ScratchFiles | undefined;
   readonly backups: Backups | undefined;
   readonly callRunner: CallRunner | undefined;

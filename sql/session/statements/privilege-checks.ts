@@ -7,7 +7,7 @@ import { notOwner, permissionDenied } from '../../catalog/roles/denials.ts';
 import { requirePrivilege, relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { ownedObject, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
-import { CHECKPOINT } from '../../catalog/roles/roles-descriptor.ts';
+import { CHECKPOINT, MONITOR } from '../../catalog/roles/roles-descriptor.ts';
 import { isFilteredByRowSecurity } from '../../catalog/tables/row-security.ts';
 import { functionOf } from '../../catalog/system/function-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -107,6 +107,13 @@ export function mayMaintain(
 export function requireCheckpointPrivilege(ctx: PrivilegeContext): void {
   if (nonSuperuserPrivileges(ctx)?.hasPrivilegesOf(CHECKPOINT) !== false) return;
   throw notSuperuser('or have privileges of pg_checkpoint to do CHECKPOINT');
+}
+
+export function requireMonitorPrivilege(ctx: PrivilegeContext): void {
+  if (nonSuperuserPrivileges(ctx)?.hasPrivilegesOf(MONITOR) !== false) return;
+  throw notSuperuser("or have privileges of pg_monitor to see the cluster's status").with({
+    hint: 'A superuser can allow it with GRANT pg_monitor TO role_name.',
+  });
 }
 
 /** Requires a superuser for commands on ranges, nodes and backups, which have no matching privilege in PostgreSQL. */

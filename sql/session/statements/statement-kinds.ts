@@ -93,6 +93,12 @@ import {
   savepoint,
 } from './transaction-statements.ts';
 import { describeRestore, runRestore } from './restore-statement.ts';
+import {
+  STATUS_COLUMNS,
+  TABLE_RANGE_COLUMNS,
+  showClusterStatus,
+  showRangesByTable,
+} from './status-statements.ts';
 
 type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;
@@ -459,6 +465,14 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'show nodes': define({
     run: ({ ctx }, _statement, _job, { sink }) => showNodes(ctx, sink),
     describe: () => returning(NODE_COLUMNS),
+  }),
+  'show cluster status': define({
+    run: ({ ctx }, _statement, _job, { sink }) => showClusterStatus(ctx, sink),
+    describe: () => returning(STATUS_COLUMNS),
+  }),
+  'show ranges by table': define({
+    run: ({ ctx }, _statement, _job, { sink }) => showRangesByTable(ctx, sink),
+    describe: () => returning(TABLE_RANGE_COLUMNS),
   }),
   'show ranges': define({
     run: ({ ctx }, statement, _job, { sink }) => showRanges(ctx, statement, sink),

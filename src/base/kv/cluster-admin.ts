@@ -46,6 +46,8 @@ export interface MembershipChanges {
 export interface ClusterAdmin {
   readonly membership: MembershipChanges;
   showNodes(): Promise<readonly NodeOverview[]>;
+  /** Lists the bounds of all ranges in key order, as the nodes that answer know them. It takes one round trip. */
+  rangeBounds(): Promise<readonly (Span & Pick<RangeInfo, 'rangeId'>)[]>;
   /** Lists the ranges that overlap `span`, including those that have lost their quorum. */
   showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]>;
 }

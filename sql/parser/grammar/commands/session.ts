@@ -409,6 +409,23 @@ export function sessionGrammar($: Parser) {
       const position = $.CONSUME(K.show).startOffset;
       return $.OR<Statement>([
         {
+          GATE: () => $.isNext(K.cluster) && $.LA(2).image.toLowerCase() === 'status',
+          ALT: () => {
+            $.CONSUME(K.cluster);
+            $.CONSUME2(T.Identifier);
+            return { kind: 'show cluster status', position };
+          },
+        },
+        {
+          GATE: () => $.isNext(K.ranges) && $.LA(2).image.toLowerCase() === 'by',
+          ALT: () => {
+            $.CONSUME(K.ranges);
+            $.CONSUME(K.by);
+            $.CONSUME(K.table);
+            return { kind: 'show ranges by table', position };
+          },
+        },
+        {
           GATE: () => $.isNext(K.ranges),
           ALT: () => $.SUBRULE(rules.showRanges, { ARGS: [position] }),
         },

@@ -357,6 +357,11 @@ async function openNode(
           log,
         ),
         memory,
+        nodeStatus: () => {
+          opened.node?.measurePeers();
+          const status = opened.node?.status();
+          return status && { nodeId: status.nodeId, json: JSON.stringify(status) };
+        },
         clientRules: {
           written: () => writtenRules(dir, config),
           reload: () => {
