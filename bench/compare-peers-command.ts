@@ -28,6 +28,7 @@ import { describeBuild, describeMachine } from './driver/machine.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
+import { didYouMean } from '../src/base/similar-words.ts';
 
 /** Groups that do not use etcd or PostgreSQL need no port for it. */
 type PeerPort = 'etcd-port' | 'postgres-port';
@@ -49,15 +50,22 @@ const GROUPS: readonly Group[] = [
   LOADING_GROUP,
 ];
 
-/** `selection` is the positional form of `--only`. */
+/** `targets` is the positional form of `--only`. `commands` names the other subcommands of `quorate bench`. */
 export async function runComparePeersCommand(
   chosen: PeersFlags,
-  selection: string | undefined,
+  { targets: selection, commands }: { targets: string | undefined; commands: readonly string[] },
   args: readonly string[],
 ): Promise<number> {
   // `compare-peers` is the default subcommand, so a mistyped subcommand arrives here.
   if (selection !== undefined && !selection.split(',').every((name) => selects(GROUPS, name))) {
-    throw new UsageError(`unknown command or benchmark target '${selection}'`, 'quorate bench');
+    const known = [
+      ...commands,
+      ...GROUPS.flatMap(({ targets }) => targets.map(({ name }) => name)),
+    ];
+    throw new UsageError(
+      `unknown command or benchmark target '${selection}'${didYouMean(selection, known)}`,
+      'quorate bench',
+    );
   }
   const only = chosen.only ?? selection;
   return runAndReport(GROUPS, { ...chosen, only }, ['bench', 'bars', ...args]);

@@ -5,7 +5,7 @@
 import process from 'node:process';
 import { QuorateError } from '../src/base/errors.ts';
 import type { ClusterOptions } from './driver/cluster.ts';
-import { clusterAt, clusterIn, startCluster } from './driver/cluster.ts';
+import { startCluster } from './driver/cluster.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
 import { measure } from './driver/measure.ts';
 import type { Measurement, Settings } from './driver/result.ts';
@@ -18,10 +18,14 @@ import { WORKLOADS, findWorkload } from './workloads/catalog.ts';
 import type { Definition } from './workloads/definition.ts';
 import { parseValues } from './workloads/definition.ts';
 import type { RunFlags } from '../src/bin/cli/bench-commands.ts';
-import { parseFlags } from '../src/bin/cli/flag-parser.ts';
+import { UsageError, parseFlags, unknownOption } from '../src/bin/cli/flag-parser.ts';
+import { didYouMean } from '../src/base/similar-words.ts';
+import { runningCluster } from './driver/running-cluster.ts';
+
+const COMMAND = 'quorate bench run';
 
 interface Where {
-  readonly cluster?: string | undefined;
+  readonly data?: string | undefined;
   readonly url?: string | undefined;
   readonly http?: string | undefined;
   readonly set: readonly string[];
@@ -77,19 +81,24 @@ function planOf(flags: RunFlags, operands: readonly string[]): Plan {
   const parameters = operands.filter((_, i) => i !== at);
   const definition = findWorkload(name);
   if (definition === undefined) {
-    const known = WORKLOADS.map((each) => each.name).join(', ');
-    throw new QuorateError('config', `unknown workload "${name}": choose one of ${known}`);
+    if (name.startsWith('-'))
+      throw new UsageError(unknownOption(name, Object.keys(flags)), COMMAND);
+    const known = WORKLOADS.map((each) => each.name);
+    throw new UsageError(
+      `unknown workload "${name}"${didYouMean(name, known)}: choose one of ${known.join(', ')}`,
+      COMMAND,
+    );
   }
   const workloadFlags = Object.fromEntries(
     Object.keys(definition.parameters).map((flag) => [flag, { value: 'value', description: '' }]),
   );
-  const texts = parseFlags('quorate bench run', workloadFlags, parameters);
-  const { cluster, url, http, set = [], out } = flags;
+  const texts = parseFlags(COMMAND, workloadFlags, parameters, Object.keys(flags));
+  const { cluster, data = cluster, url, http, set = [], out } = flags;
   return {
     definition,
     values: parseValues(definition.parameters, texts),
     load: flags,
-    where: { cluster, url, http, set },
+    where: { data, url, http, set },
     out,
   };
 }
@@ -127,15 +136,11 @@ interface Opened {
 
 async function openTarget({ where, load }: Plan): Promise<Opened> {
   const close = (): Promise<void> => Promise.resolve();
-  if (where.cluster !== undefined && where.url !== undefined) {
-    throw new QuorateError('config', 'use either --cluster or --url, not both');
-  }
-  if (where.cluster !== undefined || where.url !== undefined) {
+  if (where.data !== undefined || where.url !== undefined) {
     if (where.set.length > 0) {
-      throw new QuorateError('config', '--set cannot be used with --cluster or --url');
+      throw new QuorateError('config', '--set cannot be used with --data or --url');
     }
-    const target =
-      where.url === undefined ? clusterIn(where.cluster ?? '') : clusterAt(where.url, where.http);
+    const target = await runningCluster(where);
     return { target, settings: { nodes: target.nodes.length, isFresh: false }, close };
   }
   const options: ClusterOptions = {

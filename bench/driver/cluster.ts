@@ -22,6 +22,8 @@ export interface ClusterNode {
   readonly httpPort?: number | undefined;
   /** Process ID of a local node. Without it, CPU time and memory are not collected. */
   readonly pid?: number | undefined;
+  /** How to log in. The default is the user and the database `quorate`, without TLS or a password. */
+  readonly login?: Endpoint;
 }
 
 export interface ClusterOptions {
@@ -55,12 +57,15 @@ export class QuorateTarget implements Target {
   }
 
   get endpoints(): readonly Endpoint[] {
-    return this.nodes.map(({ host, sqlPort }) => ({
-      host,
-      port: sqlPort,
-      user: 'quorate',
-      database: 'quorate',
-    }));
+    return this.nodes.map(
+      ({ host, sqlPort, login }) =>
+        login ?? {
+          host,
+          port: sqlPort,
+          user: 'quorate',
+          database: 'quorate',
+        },
+    );
   }
 
   connect(index: number): Promise<DriverSession> {
@@ -102,29 +107,6 @@ export function clusterIn(dir: string): QuorateTarget {
     nodes: { id: number; pid: number; host: string; sqlPort: number; httpPort: number }[];
   };
   return new QuorateTarget(nodes.map(({ id, ...node }) => ({ name: `node ${id}`, ...node })));
-}
-
-/** Returns a cluster from comma-separated SQL addresses, and optionally HTTP addresses in the same order. */
-export function clusterAt(sql: string, http: string | undefined): QuorateTarget {
-  const sqlAddresses = sql.split(',').map(addressOf);
-  const httpAddresses = http?.split(',').map(addressOf);
-  if (httpAddresses !== undefined && httpAddresses.length !== sqlAddresses.length) {
-    throw new QuorateError('config', '--http and --url must list the same number of addresses');
-  }
-  return new QuorateTarget(
-    sqlAddresses.map(({ host, port }, i) => ({
-      name: `node ${i + 1}`,
-      host,
-      sqlPort: port,
-      httpPort: httpAddresses?.[i]?.port,
-    })),
-  );
-}
-
-function addressOf(text: string): { host: string; port: number } {
-  const match = /^([^:/]+):(\d+)$/.exec(text.trim());
-  if (match?.[1] === undefined) throw new QuorateError('config', `"${text}" is not HOST:PORT`);
-  return { host: match[1], port: Number(match[2]) };
 }
 
 export interface LocalCluster {

@@ -4,16 +4,17 @@
  * one event-loop iteration go out in one write.
  *
  * Calls can be pipelined, except during COPY. Each has its own Sync, and responses arrive in call order. A failed call
- * does not affect later calls. After the connection is lost, every call rejects with 08006. TLS, passwords, COPY TO and
- * notices are not supported.
+ * does not affect later calls. After the connection is lost, every call rejects with 08006. COPY TO and notices are not
+ * supported.
  */
-import net from 'node:net';
+import type net from 'node:net';
 import process from 'node:process';
 import { parse, serialize } from 'pg-protocol';
 import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js';
 import type { Field, Result, Statement } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import type { DriverSession, Endpoint } from './target.ts';
+import { logIn } from '../../src/app/client/login.ts';
 
 type Call = readonly [Statement, readonly Field[]];
 
@@ -42,23 +43,21 @@ const EXECUTE_SYNC = Buffer.concat([EXECUTE, SYNC]);
  * session.
  */
 export async function connectSession(endpoint: Endpoint): Promise<WireSession> {
-  const { host, port, user, database, options } = endpoint;
-  const socket = net.connect({ host, port, noDelay: true });
-  await new Promise<void>((resolve, reject) => {
-    const fail = (why: string): void => {
-      socket.destroy();
-      reject(new SqlFailure('08001', `cannot connect to ${host}:${port}: ${why}`));
-    };
-    socket.setTimeout(CONNECT_MAX_MS, () => fail('no answer'));
-    socket.once('error', (error) => fail(error.message));
-    socket.once('connect', resolve);
-  });
-  const session = new WireSession(socket);
-  const parameters: Record<string, string> = { user, database };
-  if (options !== undefined) parameters['options'] = options;
-  await session.start(parameters);
-  socket.setTimeout(0);
-  return session;
+  const { host, port, options } = endpoint;
+  const settings = { ...endpoint.settings, ...(options !== undefined && { options }) };
+  try {
+    return new WireSession(
+      (await logIn({ timeoutMs: CONNECT_MAX_MS, ...endpoint, settings })).socket,
+    );
+  } catch (cause) {
+    const error = cause as DatabaseError;
+    if (error.severity !== undefined) throw failureOf(error);
+    const isLost = ['closed', 'ECONNRESET', 'EPIPE'].includes(error.code ?? '');
+    throw new SqlFailure(
+      isLost ? '08006' : '08001',
+      `cannot connect to ${host}:${port}: ${error.message}`,
+    );
+  }
 }
 
 export class WireSession implements DriverSession {
@@ -75,9 +74,6 @@ export class WireSession implements DriverSession {
 
   constructor(socket: net.Socket) {
     this.#socket = socket;
-    socket.removeAllListeners('error');
-    socket.removeAllListeners('timeout');
-    socket.on('timeout', () => socket.destroy(new Error('no answer')));
     socket.on('error', (error) => this.#onClose(error.message));
     socket.on('close', () => this.#onClose('the connection was closed'));
     parse(socket, (message) => this.#onMessage(message)).catch((error: unknown) => {
@@ -91,10 +87,6 @@ export class WireSession implements DriverSession {
 
   get isClosed(): boolean {
     return this.#closed !== undefined;
-  }
-
-  async start(parameters: Record<string, string>): Promise<void> {
-    await this.#exchange(serialize.startup(parameters), NOTHING);
   }
 
   async execute(statement: Statement, values: readonly Field[]): Promise<Result> {
@@ -250,15 +242,6 @@ export class WireSession implements DriverSession {
         return;
       case 'copyInResponse':
         pending.onCopyIn?.();
-        return;
-      case 'authenticationCleartextPassword':
-      case 'authenticationMD5Password':
-      case 'authenticationSASL':
-        pending.error = new SqlFailure(
-          '28000',
-          'the server requires a password, which the benchmark driver does not support',
-        );
-        this.#socket.destroy();
         return;
       default:
         return;

@@ -5,6 +5,7 @@
  */
 import type { Session, Workload } from '../workload.ts';
 import type { Measurement, Settings, Units } from './result.ts';
+import type { ConnectOptions } from '../../src/app/client/login.ts';
 
 /** A session with the extra state that the driver needs to clean it up and close it. */
 export interface DriverSession extends Session {
@@ -33,13 +34,11 @@ export interface Pauses {
 }
 
 /** Connection parameters of a server that speaks the PostgreSQL protocol. */
-export interface Endpoint {
-  readonly host: string;
-  readonly port: number;
-  readonly user: string;
-  readonly database: string;
+export interface Endpoint extends ConnectOptions {
   /** Session settings in the format of PostgreSQL's `options` parameter, such as `-c work_mem=64MB`. */
   readonly options?: string | undefined;
+  /** The `PG*` variables with which pgbench logs in with the same password and TLS settings. */
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 export interface Target {

@@ -7,7 +7,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/errors.ts';
 import type { NoRetryFlags } from '../../src/bin/cli/bench-commands.ts';
-import { DEFAULT_NODE_COUNT, clusterAt, portsOf, startCluster } from '../driver/cluster.ts';
+import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';
 import type { DriverSession, Target } from '../driver/target.ts';
 import { SERIALIZABLE, startPostgres, whyNoPostgres } from '../peers/postgres.ts';
@@ -17,6 +17,8 @@ import { PatternRun } from './pattern.ts';
 import { PATTERNS } from './all-patterns.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
+import { runningCluster } from '../driver/running-cluster.ts';
+import { didYouMean } from '../../src/base/similar-words.ts';
 
 const COLD_OPERATIONS = 800;
 const CLIENTS_MAX = 250;
@@ -27,11 +29,11 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
   const servers: { stop(): Promise<void> }[] = [];
   try {
     let target: Target;
-    if (flags.url === undefined) {
+    if (flags.url === undefined && flags.data === undefined) {
       const cluster = await startCluster({ nodes: DEFAULT_NODE_COUNT, ...portsOf(flags) });
       servers.push(cluster);
       target = cluster.target;
-    } else target = clusterAt(flags.url, undefined);
+    } else target = await runningCluster(flags);
     const peers = new Map<IsolationLevel, Target>();
     const whyNot = flags['quorate-only'] ? '--quorate-only was given' : whyNoPostgres();
     if (whyNot === undefined) {
@@ -60,8 +62,11 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
 function patternNamed(name: string): Pattern {
   const pattern = PATTERNS.find((each) => each.name === name);
   if (pattern !== undefined) return pattern;
-  const names = PATTERNS.map((each) => each.name).join(', ');
-  throw new QuorateError('config', `unknown pattern "${name}"; the patterns are ${names}`);
+  const names = PATTERNS.map((each) => each.name);
+  throw new QuorateError(
+    'config',
+    `unknown pattern "${name}"${didYouMean(name, names)}; the patterns are ${names.join(', ')}`,
+  );
 }
 
 function clientCountOf(text: string): number {

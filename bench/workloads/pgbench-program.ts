@@ -180,13 +180,13 @@ function runAll(
 }
 
 function runProgram(
-  { host, port, user, database, options }: Endpoint,
+  { host, port, user, database, options, environment }: Endpoint,
   args: readonly string[],
   usage: ProgramUsage | undefined,
 ): Promise<Outcome> {
   return new Promise((resolve, reject) => {
     const address = ['-h', host, '-p', String(port), '-U', user];
-    const env = { ...process.env, PGSSLMODE: 'disable', PGOPTIONS: options ?? '' };
+    const env = { ...process.env, PGSSLMODE: 'disable', PGOPTIONS: options ?? '', ...environment };
     const child = spawn('pgbench', [...address, ...args, database], { env });
     if (child.pid !== undefined) usage?.watch(child.pid);
     let text = '';

@@ -7,6 +7,7 @@ import type { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { BindContext } from './bind-context.ts';
 import type { ScopeTable } from './scope.ts';
+import { editDistance } from '../../src/base/similar-words.ts';
 
 /**
  * The tables known at one point of a query. `visible` tables can be referenced there. `hidden` ones belong to the
@@ -98,20 +99,4 @@ function nearHint(
   }
   if (found.length === 0 || found.length > 2) return undefined;
   return `Perhaps you meant to reference the column ${found.join(' or the column ')}.`;
-}
-
-/** Returns the Levenshtein distance between two strings. */
-function editDistance(from: string, to: string): number {
-  const a = Array.from(from);
-  const b = Array.from(to);
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  a.forEach((left, i) => {
-    const next = [i + 1];
-    b.forEach((right, j) => {
-      const replaced = (row[j] ?? 0) + (left === right ? 0 : 1);
-      next.push(Math.min(replaced, (row[j + 1] ?? 0) + 1, (next[j] ?? 0) + 1));
-    });
-    row = next;
-  });
-  return row[b.length] ?? 0;
 }

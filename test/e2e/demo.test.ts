@@ -7,12 +7,13 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import type { ListedNode } from '../support/command.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/process-cluster.ts';
+import { quorate } from '../support/command-line.ts';
 
 class Demo extends Command {
   constructor(args: readonly string[]) {
@@ -141,5 +142,45 @@ describe('quorate demo', () => {
     await until('the greeting', () => (demo.output.includes('Ctrl-C') ? true : undefined));
     const found = await until('a leader', leader);
     expect((await status(found))?.ranges[0]?.appliedIndex).toBeGreaterThan(3);
+  });
+
+  it('reports its status through one SQL address, with keys only for their owner', async () => {
+    const url = (user: string): string => `postgres://${user}@127.0.0.1:${sqlPort}`;
+    const setUp = `CREATE ROLE watcher LOGIN IN ROLE pg_monitor; CREATE ROLE plain LOGIN;
+      CREATE TABLE "a\x1b[2J" (id text PRIMARY KEY); ALTER TABLE "a\x1b[2J" SPLIT AT VALUES ('secret')`;
+    expect((await quorate('sql', '--data', dir, '-c', setUp)).code).toBe(0);
+    const owner = await quorate('status', '--data', dir);
+    expect(owner.stdout).toMatch(/^\w+: 3 of 3 nodes are up; /);
+    expect(owner.stdout.match(/serving/g)).toHaveLength(3);
+    expect(owner.stdout).toContain(String.raw`table "a\u001b[2J"  ranges 2`);
+    expect(owner.stdout).toMatch(
+      /^range 1 {2}leader \d {2}term \d+ {2}applied \d+ {2}\[<min>, ".*"\(secret\)\)$/m,
+    );
+    const watcher = await quorate('status', '--url', url('watcher'), '--json');
+    expect(JSON.parse(watcher.stdout)).toMatchObject({
+      nodes: [1, 2, 3].map((nodeId) => ({ nodeId, isReady: true })),
+      ranges: [{ rangeId: 1, tables: [] }, { tables: [] }],
+    });
+    expect(watcher.code).toBe(0);
+    const plain = await quorate('doctor', '--url', url('plain'));
+    expect(plain).toMatchObject({ code: 1, stdout: expect.stringMatching(/^unknown: /) });
+    expect(plain.stderr).toContain('GRANT pg_monitor');
+  });
+
+  it('reports a lost majority through the SQL address of the last node', async () => {
+    const args = ['status', '--url', `127.0.0.1:${sqlPort}`];
+    expect((await quorate(...args)).code).toBe(0);
+    // The supervisor restarts the killed nodes unless it is stopped.
+    demo.child.kill('SIGSTOP');
+    onTestFinished(() => void demo.child.kill('SIGCONT'));
+    for (const { pid } of nodes().slice(1)) process.kill(pid, 'SIGKILL');
+    await until('the peers to be missed', async () => {
+      const peers = (await status(nodes()[0]!))?.peers;
+      return peers?.every(({ isUp }) => !isUp) === true ? true : undefined;
+    });
+    const { code, stdout } = await quorate(...args);
+    expect(stdout).toMatch(/^unavailable: 1 of 3 nodes is up; .*\n- .*a majority needs 2/);
+    expect(stdout).toContain('\nnode 3 at 127.0.0.1  does not answer\n');
+    expect(code).toBe(1);
   });
 });

@@ -8,7 +8,7 @@ import { QuorateError } from '../../src/base/errors.ts';
 import { nodeId, rangeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { issueAuthority } from '../../src/app/host/certificates/issue-certificate.ts';
-import { parseConnectionUrl } from '../../src/app/client/connection-url.ts';
+import { parseConnectionString } from '../../src/app/client/connection-string.ts';
 import type { Network, NetworkHandlers } from '../../src/base/env/env.ts';
 import { certificatesIn } from '../../src/base/env/node/net/certificate-files.ts';
 import { FrameSplitter } from '../../src/base/env/node/peers/frame-splitter.ts';
@@ -57,9 +57,10 @@ it('connection strings', () => {
   const urls = texts([
     'postgres://ann:p%40ss@db.example:5432/shop?sslmode=require',
     'postgresql://[::1]:5/%C3%A4?host=/run/quorate',
+    String.raw`host=a,b port=1 password='it\'s'`,
   ]);
   fc.assert(
-    fc.property(urls, (url) => inWords(() => parseConnectionUrl(url))),
+    fc.property(urls, (url) => inWords(() => parseConnectionString(url))),
     { seed: SEED, numRuns: 2000 },
   );
 });

@@ -15,7 +15,7 @@ import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { NodeStatus } from '../../src/app/admin/status.ts';
-import type { ConnectOptions } from '../../src/app/client/wire-client.ts';
+import type { ConnectOptions } from '../../src/app/client/login.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { freePorts } from './free-ports.ts';
 import { PeerRelays } from './peer-relays.ts';

@@ -3,12 +3,11 @@
  * the end-to-end tests use it. It runs one query at a time and returns values as text. It has no connection pooling and
  * no type conversion.
  */
-import net from 'node:net';
-import tls from 'node:tls';
+import type net from 'node:net';
 import { parse, serialize } from 'pg-protocol';
 import type { BackendMessage, DatabaseError, Field } from 'pg-protocol/dist/messages.js';
-import { ScramClient } from './scram-client.ts';
-import { passwordForms } from '../../base/saslprep.ts';
+import type { ConnectOptions, OpenSession } from './login.ts';
+import { logIn, withSocket } from './login.ts';
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -21,26 +20,13 @@ export interface QueryResult {
   readonly tag: string;
 }
 
-export interface ConnectOptions {
-  /** A host name or IP address, or the directory that contains the server's Unix socket. */
-  readonly host: string;
-  readonly port: number;
-  readonly user: string;
-  readonly database: string;
-  readonly password?: string | undefined;
-  /** If omitted, the connection is not encrypted. */
-  readonly tls?: TlsOptions | undefined;
-  readonly timeoutMs?: number;
-  /** Settings sent in the startup message. They become the session's defaults, which `RESET` restores. */
-  readonly settings?: Readonly<Record<string, string>>;
-}
-
-export interface TlsOptions {
-  /**
-   * The trusted CA certificates. If set, the server's certificate and host name are verified. If omitted, any
-   * certificate is accepted.
-   */
-  readonly ca?: string | undefined;
+/** Receives the output of a query as it arrives, and supplies the input of its `COPY FROM STDIN`. */
+export interface QueryStream {
+  onResult(result: QueryResult): void;
+  /** The bytes are valid only during the call. */
+  onCopyData(bytes: Buffer): void;
+  /** The input is read to its end even if the server rejects it earlier. */
+  copyInput(isBinary: boolean): AsyncIterable<Buffer>;
 }
 
 interface OpenResult {
@@ -53,6 +39,7 @@ interface OpenResult {
 
 interface Pending {
   readonly results: OpenResult[];
+  readonly stream: QueryStream | undefined;
   parameterTypes: readonly number[];
   error: DatabaseError | undefined;
   readonly resolve: (answered: Pending) => void;
@@ -63,55 +50,46 @@ export class WireClient {
   readonly #socket: net.Socket;
   #pending: Pending | undefined;
   #closed: Error | undefined;
-  readonly parameters = new Map<string, string>();
+  readonly parameters: Map<string, string>;
   #copyInput = '';
-  processId = 0;
-  secretKey = 0;
+  /** Settles when the input of the latest streamed `COPY` has been read. */
+  #copying: Promise<void> | undefined;
+  readonly processId: number;
+  readonly secretKey: number;
+  /** `I` if idle, `T` in a transaction block, and `E` in a failed one. */
+  transactionStatus = 'I';
   /** Receives notices and warnings, which have the fields of an error. */
   onNotice: ((notice: DatabaseError) => void) | undefined;
-  readonly #options: ConnectOptions;
-  readonly #scram: ScramClient;
+  readonly options: ConnectOptions;
 
-  private constructor(socket: net.Socket, options: ConnectOptions, password: string) {
+  constructor({ socket, options, parameters, processId, secretKey }: OpenSession) {
     this.#socket = socket;
-    this.#options = options;
-    this.#scram = new ScramClient(password);
+    this.options = options;
+    this.parameters = parameters;
+    this.processId = processId;
+    this.secretKey = secretKey;
+    socket.on('error', (error) => this.#onClose(error));
+    socket.on('close', () => this.#onClose(new Error('the connection was closed')));
+    void parse(socket, (message) => this.#onMessage(message));
   }
 
-  /**
-   * Connects and logs in. Older versions normalized some passwords differently. SCRAM allows one attempt per
-   * connection, so trying that older form takes a second connection.
-   */
   static async connect(options: ConnectOptions): Promise<WireClient> {
-    const [password = '', older] = passwordForms(options.password ?? '');
-    try {
-      return await WireClient.#logIn(options, password);
-    } catch (error) {
-      if (older === undefined || (error as Partial<DatabaseError>).code !== '28P01') throw error;
-      return await WireClient.#logIn(options, older);
-    }
-  }
-
-  static async #logIn(options: ConnectOptions, password: string): Promise<WireClient> {
-    const socket = await connected(options);
-    const client = new WireClient(socket, options, password);
-    socket.on('error', (error) => client.#onClose(error));
-    socket.on('close', () => client.#onClose(new Error('the connection was closed')));
-    if (options.timeoutMs !== undefined) {
-      socket.setTimeout(options.timeoutMs, () => socket.destroy(new Error('timed out')));
-    }
-    void parse(socket, (message) => client.#onMessage(message)).catch((error: unknown) => {
-      client.#onClose(error instanceof Error ? error : new Error(String(error)));
-    });
-    const { user, database, settings } = options;
-    await client.#exchange(serialize.startup({ user, database, ...settings }));
-    socket.setTimeout(0);
-    return client;
+    return new WireClient(await logIn(options));
   }
 
   /** Runs a simple query and returns one result per statement. Rejects with pg-protocol's `DatabaseError`. */
   async query(text: string): Promise<QueryResult[]> {
     return (await this.#exchange(serialize.query(text))).results;
+  }
+
+  /** Runs a simple query whose text is already in the client's encoding. Rejects as `query` does. */
+  async stream(text: Buffer, stream: QueryStream): Promise<void> {
+    const head = Buffer.from('Q\0\0\0\0');
+    head.writeInt32BE(text.length + 5, 1);
+    this.#copying = undefined;
+    await this.#exchange(Buffer.concat([head, text, Buffer.of(0)]), stream).finally(
+      () => this.#copying,
+    );
   }
 
   /** Returns the type OIDs that the server infers for a statement's parameters. */
@@ -141,10 +119,12 @@ export class WireClient {
   }
 
   /** Asks the server, on a new connection, to cancel the running query. The query then fails with 57014. */
-  async cancel(): Promise<void> {
-    const socket = await connected(this.#options);
-    socket.on('error', () => socket.destroy());
-    socket.resume().end(serialize.cancel(this.processId, this.secretKey));
+  cancel(): Promise<void> {
+    return withSocket(this.options, (socket) => {
+      socket.on('error', () => socket.destroy());
+      socket.resume().end(serialize.cancel(this.processId, this.secretKey));
+      return Promise.resolve();
+    });
   }
 
   get isOpen(): boolean {
@@ -155,17 +135,24 @@ export class WireClient {
     if (this.#closed === undefined) this.#socket.end(serialize.end());
   }
 
-  /** Closes the socket without a Terminate message, like a client that crashes. */
-  destroy(): void {
-    this.#socket.destroy();
+  /** Closes the socket without a Terminate message, like a client that crashes. A running query fails with `error`. */
+  destroy(error?: Error): void {
+    this.#socket.destroy(error);
   }
 
-  #exchange(bytes: Buffer): Promise<Pending> {
+  #exchange(bytes: Buffer, stream?: QueryStream): Promise<Pending> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed);
     if (this.#pending !== undefined)
       return Promise.reject(new Error('another query is already running on this connection'));
     return new Promise((resolve, reject) => {
-      this.#pending = { results: [], parameterTypes: [], error: undefined, resolve, reject };
+      this.#pending = {
+        results: [],
+        stream,
+        parameterTypes: [],
+        error: undefined,
+        resolve,
+        reject,
+      };
       this.#socket.write(bytes);
     });
   }
@@ -181,30 +168,6 @@ export class WireClient {
         this.parameters.set(status.parameterName, status.parameterValue);
         return;
       }
-      case 'backendKeyData': {
-        const data = message as BackendMessage & { processID: number; secretKey: number };
-        this.processId = data.processID;
-        this.secretKey = data.secretKey;
-        return;
-      }
-      case 'authenticationSASL':
-        this.#socket.write(
-          serialize.sendSASLInitialResponseMessage('SCRAM-SHA-256', this.#scram.first()),
-        );
-        return;
-      case 'authenticationSASLContinue':
-        void this.#scram.final(dataOf(message)).then(
-          (answer) => this.#socket.write(serialize.sendSCRAMClientFinalMessage(answer)),
-          (error: unknown) => this.#socket.destroy(error as Error),
-        );
-        return;
-      case 'authenticationSASLFinal':
-        this.#scram.check(dataOf(message));
-        this.#requireServerProof();
-        return;
-      case 'authenticationOk':
-        this.#requireServerProof();
-        return;
       case 'rowDescription': {
         const { fields } = message as BackendMessage & { fields: readonly Field[] };
         const columns = fields.map((each) => each.name);
@@ -225,17 +188,25 @@ export class WireClient {
       case 'copyOutResponse':
         pending?.results.push(openResult());
         return;
-      case 'copyData':
-        pending?.results
-          .at(-1)
-          ?.copied.push((message as BackendMessage & { chunk: Buffer }).chunk.toString());
+      case 'copyData': {
+        const { chunk } = message as BackendMessage & { chunk: Buffer };
+        if (pending?.stream !== undefined) pending.stream.onCopyData(chunk);
+        else pending?.results.at(-1)?.copied.push(chunk.toString());
         return;
+      }
       case 'dataRow': {
         const { fields } = message as BackendMessage & { fields: (string | null)[] };
         pending?.results.at(-1)?.rows.push(fields);
         return;
       }
       case 'copyInResponse':
+        if (pending?.stream !== undefined) {
+          const { binary } = message as BackendMessage & { binary: boolean };
+          this.#copying = this.#copyFrom(pending.stream.copyInput(binary), pending);
+          // `stream` reports a failure once the server has answered.
+          this.#copying.catch(() => undefined);
+          return;
+        }
         this.#socket.write(serialize.copyData(Buffer.from(this.#copyInput)));
         this.#socket.write(serialize.copyDone());
         return;
@@ -249,7 +220,7 @@ export class WireClient {
         this.onNotice?.(message as unknown as DatabaseError);
         return;
       case 'readyForQuery':
-        this.#requireServerProof();
+        this.transactionStatus = (message as BackendMessage & { status: string }).status;
         this.#onReady();
         return;
       default:
@@ -257,13 +228,18 @@ export class WireClient {
     }
   }
 
-  /** Closes the connection if the server began a SCRAM exchange and did not finish it with a correct signature. */
-  #requireServerProof(): void {
-    if (!this.#scram.isUnfinished) return;
-    const message =
-      'SCRAM authentication failed: the server did not prove that it knows the password';
-    this.#onClose(new Error(message));
-    this.#socket.destroy();
+  async #copyFrom(input: AsyncIterable<Buffer>, pending: Pending): Promise<void> {
+    try {
+      for await (const bytes of input) {
+        if (!this.isOpen) return;
+        if (pending.error !== undefined) continue;
+        await new Promise((resolve) => this.#socket.write(serialize.copyData(bytes), resolve));
+      }
+      if (this.isOpen) this.#socket.write(serialize.copyDone());
+    } catch (error) {
+      if (this.isOpen) this.#socket.write(serialize.copyFail('the client cannot read the input'));
+      throw error;
+    }
   }
 
   #onComplete(tag: string): void {
@@ -271,6 +247,8 @@ export class WireClient {
     const last = results?.at(-1);
     if (last?.tag === '') last.tag = tag;
     else results?.push({ ...openResult(), tag });
+    const stream = this.#pending?.stream;
+    if (stream !== undefined) results?.splice(0).forEach((result) => stream.onResult(result));
   }
 
   #onReady(): void {
@@ -291,40 +269,4 @@ export class WireClient {
 
 function openResult(columns: string[] = [], types: [number, number][] = []): OpenResult {
   return { columns, types, rows: [], copied: [], tag: '' };
-}
-
-function dataOf(message: BackendMessage): string {
-  return (message as BackendMessage & { readonly data: string }).data;
-}
-
-async function connected({ host, port, tls: security }: ConnectOptions): Promise<net.Socket> {
-  const address = host.startsWith('/') ? { path: `${host}/.s.PGSQL.${port}` } : { host, port };
-  const socket = net.connect({ ...address, noDelay: true });
-  await event(socket, 'connect');
-  if (security === undefined) return socket;
-  socket.write(serialize.requestSsl());
-  const [answer] = (await event(socket, 'data')) as [Buffer];
-  if (answer.toString('latin1') !== 'S') {
-    socket.destroy();
-    throw new Error('the server does not support TLS');
-  }
-  const { ca } = security;
-  const isChecked = ca !== undefined;
-  const name = net.isIP(host) === 0 ? { servername: host } : {};
-  const options = { socket, host, rejectUnauthorized: isChecked, ...name };
-  const secured = tls.connect(isChecked ? { ...options, ca } : options);
-  await event(secured, 'secureConnect');
-  return secured;
-}
-
-/** Waits for a socket event and returns its arguments. Rejects if the socket fails or ends first. */
-function event(socket: net.Socket, name: string): Promise<unknown[]> {
-  return new Promise((resolve, reject) => {
-    const fail = (error?: Error): void => reject(error ?? new Error('the connection was closed'));
-    const done = (...said: unknown[]): void => {
-      socket.off('error', fail).off('end', fail);
-      resolve(said);
-    };
-    socket.once(name, done).once('error', fail).once('end', fail);
-  });
 }

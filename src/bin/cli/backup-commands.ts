@@ -1,6 +1,6 @@
 /** Defines `quorate backup` and `quorate restore`. Each subcommand runs one SQL statement. */
 import { BACKUP_STORE_FLAGS } from './backup-flags.ts';
-import { URL_FLAG } from './client-commands.ts';
+import { CLUSTER_FLAGS } from './cluster-flags.ts';
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
 
@@ -9,8 +9,8 @@ const LOCATION = { '<location>': LOCATION_TEXT };
 const EXIT_CODES = 'The exit code is 0 on success, 1 on failure, and 130 after Ctrl-C.';
 
 const CLIENT_FLAGS = {
-  url: URL_FLAG,
   quiet: { short: 'q', description: 'Print only warnings and errors.' },
+  ...CLUSTER_FLAGS,
 } as const satisfies Flags;
 
 export type ClientFlags = FlagValues<typeof CLIENT_FLAGS>;
@@ -44,7 +44,7 @@ const WITHOUT_CLUSTER =
   'With any `--backup-*` flag, the command reads the location itself and needs no cluster.';
 
 const LIST_FLAGS = {
-  url: URL_FLAG,
+  ...CLUSTER_FLAGS,
   ...BACKUP_STORE_FLAGS,
   'backup-dir': { value: 'dir', description: 'Directory for locations of the form `file:NAME`.' },
   'backup-key': {
@@ -112,8 +112,8 @@ export const BACKUP: CommandDefinition = {
       name: 'jobs',
       summary: 'List the backup jobs and the running restores',
       examples: ['backup jobs'],
-      flags: { url: URL_FLAG },
-      run: async ({ flags }) => (await import('../commands/backup.ts')).runJobs(flags.url),
+      flags: CLUSTER_FLAGS,
+      run: async ({ flags }) => (await import('../commands/backup.ts')).runJobs(flags),
     }),
     command({
       name: 'cancel',
@@ -151,7 +151,7 @@ const TABLE_FLAGS = {
   database: {
     value: 'name',
     description: 'Database in the backup that contains the tables.',
-    shownDefault: 'the database of --url',
+    shownDefault: 'the database of the connection',
   },
   'drop-foreign-keys': { description: 'Leave out foreign keys to tables that are not restored.' },
   ...RESTORE_FLAGS,
@@ -172,7 +172,7 @@ export const RESTORE: CommandDefinition = {
   subcommands: [
     command({
       name: 'table',
-      summary: 'Restore tables into the database of --url',
+      summary: 'Restore tables into the database of the connection',
       operands: { '<names...>': '`TABLE` or `SCHEMA.TABLE`, in exact case and without quotes.' },
       examples: [
         'restore table orders --as orders_before --from file:nightly --as-of "2026-12-01 09:00Z"',

@@ -119,8 +119,12 @@ const RUN_FLAGS = {
     isRepeatable: true,
   },
   ...portFlags(65_000),
-  cluster: { value: 'dir', description: 'Use the running cluster in this data directory.' },
-  url: { value: 'host:port,...', description: 'Use the running nodes at these SQL addresses.' },
+  data: { value: 'dir', description: 'Use the running cluster in this data directory.' },
+  cluster: { value: 'dir', description: 'The same as `--data`.' },
+  url: {
+    value: 'url',
+    description: 'Use the running nodes at this connection URL, or at `HOST:PORT,...`.',
+  },
   http: {
     value: 'host:port,...',
     description: 'HTTP addresses of the `--url` nodes, for collecting their counters.',
@@ -203,6 +207,7 @@ const NO_RETRY_FLAGS = {
   operations: integer('Number of operations in each warm phase.', 2000),
   seconds: integer('Time after which a phase stops early.', 30, 1, 3600),
   pause: integer('Milliseconds that a client waits after each statement.', 1, 0, 1000),
+  data: RUN_FLAGS.data,
   url: RUN_FLAGS.url,
   'quorate-only': { description: 'Do not measure PostgreSQL.' },
   ...portFlags(65_000),
@@ -232,6 +237,7 @@ export const BENCH: CommandDefinition = {
   details: 'Without a subcommand, this runs `compare-peers`.',
   examples: ['bench', 'bench run bank --clients 32'],
   defaultSubcommand: 'compare-peers',
+  checksOwnSubcommand: true,
   subcommands: [
     command({
       name: 'compare-peers',
@@ -246,7 +252,7 @@ export const BENCH: CommandDefinition = {
       run: async ({ flags, operands: [targets], args }) =>
         (await import('../../../bench/compare-peers-command.ts')).runComparePeersCommand(
           flags,
-          targets,
+          { targets, commands: (BENCH.subcommands ?? []).map(({ name }) => name) },
           args,
         ),
     }),
@@ -254,7 +260,7 @@ export const BENCH: CommandDefinition = {
       name: 'run',
       summary: 'Measure one workload',
       details:
-        'Starts a new local cluster, unless `--cluster` or `--url` names a running one. The exit code is 1 if a data ' +
+        'Starts a new local cluster, unless `--data` or `--url` names a running one. The exit code is 1 if a data ' +
         'check fails.',
       operands: {
         '<workload>': 'A workload from `quorate bench list`.',

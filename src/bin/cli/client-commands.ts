@@ -1,30 +1,56 @@
 /** Defines the commands that are clients of a running cluster, over SQL or HTTP. */
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
-import { DEFAULT_URL, DEMO_DIR } from './defaults.ts';
+import { CLUSTER_FLAGS } from './cluster-flags.ts';
 
-export const URL_FLAG = {
-  value: 'url',
-  description:
-    'Connection URL. For TLS, append `?sslmode=verify-full&sslrootcert=FILE`. The password comes from the URL or ' +
-    'from `PGPASSWORD`.',
-  default: DEFAULT_URL,
-} as const;
+export const SQL_FLAGS = {
+  command: {
+    short: 'c',
+    value: 'sql',
+    description: 'Run this SQL as one query.',
+    isRepeatable: true,
+  },
+  file: {
+    short: 'f',
+    value: 'file',
+    description: 'Run the statements of this file, or of standard input for `-`.',
+    isRepeatable: true,
+  },
+  'single-transaction': {
+    short: '1',
+    description: 'Run everything in one transaction, and stop at the first error.',
+  },
+  set: {
+    short: 'v',
+    value: 'ON_ERROR_STOP=on',
+    description: 'Stop at the first error.',
+    isRepeatable: true,
+  },
+  'no-align': { short: 'A', description: 'Separate values with a vertical bar and no padding.' },
+  'tuples-only': { short: 't', description: 'Print rows without the header and the count.' },
+  quiet: { short: 'q', description: 'Do not print command tags, such as `INSERT 0 1`.' },
+  'no-psqlrc': { short: 'X', description: 'Accepted as in psql. No startup file is ever read.' },
+  ...CLUSTER_FLAGS,
+} as const satisfies Flags;
 
 export const SQL: CommandDefinition = command({
   name: 'sql',
-  summary: 'Open a minimal SQL shell',
-  details: 'Statements end with a semicolon, and `\\q` exits.',
+  summary: 'Run SQL statements and scripts, or open a shell',
+  details:
+    'The command runs each `-c` and `-f` in order. Without them, it reads standard input. Statements end with a ' +
+    'semicolon, and `\\q` exits. For other backslash commands, use psql.',
+  operands: {
+    '[dbname]': 'A database, a connection URL, or a string such as `host=db1 dbname=shop`.',
+    '[username]': 'The role to log in as.',
+  },
   examples: [
     'sql',
     'sql -c "SELECT count(*) FROM orders"',
-    'sql --url "postgres://alice@db1:7432/shop?sslmode=verify-full&sslrootcert=ca.crt"',
+    'sql -h db1 -U alice -d shop -f schema.sql',
+    'sql "postgres://alice@db1:7432/shop?sslmode=verify-full&sslrootcert=ca.crt"',
   ],
-  flags: {
-    url: URL_FLAG,
-    command: { short: 'c', value: 'sql', description: 'Run this SQL and exit.' },
-  },
-  run: async ({ flags }) => (await import('../commands/sql.ts')).runSql(flags.url, flags.command),
+  flags: SQL_FLAGS,
+  run: async (input) => (await import('../commands/sql/sql.ts')).runSql(input),
 });
 
 const DETECTED = 'detected from the file';
@@ -35,7 +61,6 @@ const IMPORT_FLAGS = {
     description: 'Target table, optionally qualified with a schema.',
     shownDefault: "the file's name",
   },
-  url: URL_FLAG,
   'dry-run': { description: 'Show how the file is interpreted, and load nothing.' },
   sheet: { value: 'name', description: 'Sheet of an xlsx file.', shownDefault: 'the first' },
   dates: {
@@ -72,6 +97,7 @@ const IMPORT_FLAGS = {
   'all-rows': { description: 'Also load totals and notes below the table.' },
   'skip-unknown': { description: 'Skip columns that the table does not have.' },
   restart: { description: 'Start over instead of resuming an interrupted import of the file.' },
+  ...CLUSTER_FLAGS,
 } as const satisfies Flags;
 
 export type ImportFlags = FlagValues<typeof IMPORT_FLAGS>;
@@ -89,48 +115,44 @@ export const IMPORT: CommandDefinition = command({
     (await import('../commands/import.ts')).runImport(file, flags),
 });
 
-const HTTP_FLAGS = {
-  data: {
-    value: 'dir',
-    description: 'Data directory of a demo, supervisor or node on this machine.',
-    default: DEMO_DIR,
-  },
+const DOCTOR_FLAGS = {
+  json: { description: 'Print one JSON object.' },
+  ...CLUSTER_FLAGS,
   http: {
     value: 'host:port,...',
-    description: 'HTTP addresses of the nodes, instead of `--data`.',
+    description: 'Ask exactly these nodes over HTTP. With `--user` or `--ca`, it is HTTPS.',
   },
-  user: {
-    value: 'role',
-    description:
-      'Role to log in as over HTTPS, for nodes on other machines. The password comes from `PGPASSWORD`.',
-  },
-  ca: {
-    value: 'file',
-    description:
-      'CA certificate with which to verify the nodes over HTTPS, instead of those that Node.js trusts.',
-  },
+  user: { value: 'role', description: 'The same as `--username`.' },
+  ca: { value: 'file', description: 'CA certificate with which to verify the nodes.' },
 } as const satisfies Flags;
 
-export type HttpFlags = FlagValues<typeof HTTP_FLAGS>;
+export type StatusFlags = FlagValues<typeof DOCTOR_FLAGS>;
+
+export const STATUS_FLAGS = {
+  why: { description: 'List only the ranges with a change in progress or blocked, and say why.' },
+  summary: { description: 'Do not list the individual ranges.' },
+  all: { description: 'List every table and range, however many there are.' },
+  ...DOCTOR_FLAGS,
+} as const satisfies Flags;
+
+const WHICH_NODES =
+  'A SQL address covers the whole cluster, and needs a member of `pg_monitor`. `--data` covers the nodes in that ' +
+  'directory. The default is `./quorate-data` if it contains nodes.';
 
 export const STATUS: CommandDefinition = command({
   name: 'status',
-  summary: 'Show the nodes and ranges of a cluster',
-  details: 'The exit code is 1 if a node is unreachable or not ready.',
-  examples: ['status', 'status --http db1:7480,db2:7480 --user alice --ca ca.crt'],
-  flags: {
-    ...HTTP_FLAGS,
-    why: { description: 'List only the ranges with a change in progress or blocked, and say why.' },
-  },
-  run: async ({ flags }) => (await import('../commands/status.ts')).runStatus(flags, flags.why),
+  summary: 'Show the health, nodes and ranges of a cluster',
+  details: `${WHICH_NODES} The exit code is 1 if one of these nodes is unreachable or not ready.`,
+  examples: ['status', 'status --url postgres://watcher@db1 --ca ca.crt', 'status --json'],
+  flags: STATUS_FLAGS,
+  run: async ({ flags }) => (await import('../commands/status/status.ts')).runStatus(flags),
 });
 
 export const DOCTOR: CommandDefinition = command({
   name: 'doctor',
-  summary: 'Check a running cluster for problems',
-  details:
-    'The exit code is 1 if there are any. It also shows the age of the newest restorable point of each backup.',
-  examples: ['doctor', 'doctor --http db1:7480,db2:7480 --user alice --ca ca.crt'],
-  flags: HTTP_FLAGS,
-  run: async ({ flags }) => (await import('../commands/doctor.ts')).runDoctor(flags),
+  summary: 'Check a cluster for problems, and say how to fix them',
+  details: `${WHICH_NODES} The exit code is 1 if there is a problem.`,
+  examples: ['doctor', 'doctor --url postgres://watcher@db1 --ca ca.crt --json'],
+  flags: DOCTOR_FLAGS,
+  run: async ({ flags }) => (await import('../commands/status/doctor.ts')).runDoctor(flags),
 });

@@ -1,7 +1,8 @@
 /** Defines the commands that administer a cluster: membership, certificates and recovery. */
-import { CA_DAYS, CERTIFICATE_DAYS, DEFAULT_URL, DEMO_DIR } from './defaults.ts';
+import { CA_DAYS, CERTIFICATE_DAYS } from './defaults.ts';
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
+import { CLUSTER_FLAGS } from './cluster-flags.ts';
 
 const ONE_NODE = {
   data: { value: 'dir', description: 'Data directory of the node.', isRequired: true },
@@ -21,10 +22,11 @@ export const DRAIN: CommandDefinition = command({
   name: 'drain',
   summary: 'Stop a node after its open transactions finish',
   details:
-    'The node transfers the leadership of its ranges. The command waits until the node has exited.',
-  examples: ['drain --data /var/lib/quorate'],
-  flags: ONE_NODE,
-  run: async ({ flags }) => (await import('../commands/drain.ts')).runDrain(flags.data),
+    'The node transfers the leadership of its ranges. The command waits until the node has exited. It runs on the ' +
+    "node's host, and the command line must name the node: `PGHOST` and `PGPORT` alone are not enough.",
+  examples: ['drain --data /var/lib/quorate', 'drain --url 127.0.0.1:7433'],
+  flags: CLUSTER_FLAGS,
+  run: async ({ flags }) => (await import('../commands/drain.ts')).runDrain(flags),
 });
 
 export const REBUILD: CommandDefinition = command({
@@ -80,17 +82,8 @@ export const RECOVER: CommandDefinition = command({
 });
 
 const NODE_FLAGS = {
-  data: {
-    value: 'dir',
-    description: 'Data directory of a running demo, supervisor or node.',
-    shownDefault: DEMO_DIR,
-  },
-  url: {
-    value: 'url',
-    description: 'Connection URL of a member, as for `quorate sql`.',
-    shownDefault: `a node in --data, or ${DEFAULT_URL}`,
-  },
   cancel: { description: 'With `decommission` or `replace`: cancel the removal of the node.' },
+  ...CLUSTER_FLAGS,
 } as const satisfies Flags;
 
 export type NodeFlags = FlagValues<typeof NODE_FLAGS>;

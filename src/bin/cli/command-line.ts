@@ -7,7 +7,16 @@ import { readConfigFile } from './config-file.ts';
 import { packageVersion } from '../../app/host/package.ts';
 import { QUORATE } from './commands.ts';
 import type { CommandDefinition, CommandInput, Flags } from './definition.ts';
-import { UsageError, addFlags, readFlags, throwUsageErrors } from './flag-parser.ts';
+import {
+  UsageError,
+  addFlags,
+  readFlags,
+  throwUsageErrors,
+  unknownCommand,
+  unknownOption,
+} from './flag-parser.ts';
+import { withoutPasswords } from '../../app/client/connection-string.ts';
+import { didYouMean } from '../../base/similar-words.ts';
 
 /** A parsed command line that has not run yet. */
 export interface Invocation {
@@ -19,6 +28,8 @@ export interface Invocation {
   run(): Promise<number>;
 }
 
+type Repeated = CommandInput<never>['repeated'];
+
 /** Throws `UsageError` for invalid arguments, and `ConfigError` for an invalid `--config` file. */
 export function parseCommandLine(argv: readonly string[]): Invocation {
   const [first] = argv;
@@ -26,16 +37,17 @@ export function parseCommandLine(argv: readonly string[]): Invocation {
   if (first === '--version') return printing('version', `quorate ${packageVersion()}\n`, 0);
   const named = commandsNamedBy(argv);
   const nameCount = named.length;
-  const asksForHelp = argv[nameCount] === '-h' || (nameCount > 0 && argv.includes('--help'));
-  if (first === 'help' || first === '--help' || asksForHelp) {
+  if (first === 'help' || first === '--help' || asksForHelp(named, argv.slice(nameCount))) {
     return printing('help', helpOf(argv), 0);
   }
-  if (nameCount === 0) throw new UsageError(`unknown command '${first}'`, QUORATE.name);
+  if (nameCount === 0) throw new UsageError(unknownFirstArgument(first), QUORATE.name);
+  checkSubcommand(named, argv[nameCount]);
 
   const { args, places } = readConfigFile(argv.slice(nameCount));
+  checkDashes(named, args);
   let invocation: Invocation | undefined;
-  const program = build(QUORATE, [], (parser, definitions) => {
-    invocation = invocationOf(parser, definitions, args);
+  const program = build(QUORATE, [], (parser, definitions, repeated) => {
+    invocation = invocationOf(parser, definitions, args, repeated);
   });
   try {
     program.parse([...argv.slice(0, nameCount), ...args], { from: 'user' });
@@ -46,10 +58,57 @@ export function parseCommandLine(argv: readonly string[]): Invocation {
     // A file can only say `--name=value`, and commander calls that an unknown option if the flag takes no value.
     const problem = Object.hasOwn(flagsOf(named), name)
       ? `--${name} takes no value, so it can be used only on the command line`
-      : `unknown option --${name}`;
+      : `unknown option --${name}${didYouMean(name, Object.keys(flagsOf(named)))}`;
     throw new ConfigError(`${place}: ${problem}`);
   }
   return must(invocation);
+}
+
+/** `-h` asks for help if it comes first, unless it is followed by a host for a command that takes one. */
+function asksForHelp(named: readonly CommandDefinition[], args: readonly string[]): boolean {
+  if (named.length > 0 && args.includes('--help')) return true;
+  const takesHost = flagsOf(withDefaultSubcommand(named))['host']?.short === 'h';
+  return args[0] === '-h' && !(takesHost && /^[^-]/.test(args[1] ?? ''));
+}
+
+function withDefaultSubcommand(named: readonly CommandDefinition[]): readonly CommandDefinition[] {
+  const { subcommands = [], defaultSubcommand } = named.at(-1) ?? QUORATE;
+  return [...named, ...subcommands.filter(({ name }) => name === defaultSubcommand)];
+}
+
+function subcommandNames({ subcommands = [] }: CommandDefinition): readonly string[] {
+  return subcommands.map(({ name }) => name);
+}
+
+function unknownFirstArgument(arg: string): string {
+  if (!arg.startsWith('-'))
+    return unknownCommand(arg, [...subcommandNames(QUORATE), 'help', '--version']);
+  const isOfCommand = QUORATE.subcommands?.some(({ flags = {} }) =>
+    Object.hasOwn(flags, arg.replace(/^--|=.*/gs, '')),
+  );
+  return isOfCommand === true || arg.startsWith('--config')
+    ? "the command's name must come before its flags"
+    : unknownOption(arg, ['version']);
+}
+
+/** Rejects a mistyped subcommand that the default subcommand would take as its argument. */
+function checkSubcommand(named: readonly CommandDefinition[], word = ''): void {
+  const last = must(named.at(-1));
+  if (last.defaultSubcommand === undefined || !/^[a-z][a-z-]*$/i.test(word)) return;
+  if (last.checksOwnSubcommand === true) return;
+  throw new UsageError(unknownCommand(word, subcommandNames(last)), fullName(named));
+}
+
+/** Rejects `-data`, which commander would read as `-d ata`. */
+function checkDashes(named: readonly CommandDefinition[], args: readonly string[]): void {
+  const names = Object.keys(flagsOf(withDefaultSubcommand(named)));
+  const flags = args.slice(0, args.includes('--') ? args.indexOf('--') : args.length);
+  const found = flags.find((arg) => /^-[^-]/.test(arg) && names.includes(arg.slice(1)));
+  if (found !== undefined) throw new UsageError(unknownOption(found, names), fullName(named));
+}
+
+function fullName(named: readonly CommandDefinition[]): string {
+  return [QUORATE, ...named].map(({ name }) => name).join(' ');
 }
 
 /** `definitions` leads from the program to the command that was selected. */
@@ -57,12 +116,18 @@ function invocationOf(
   parser: Command,
   definitions: readonly CommandDefinition[],
   args: readonly string[],
+  repeated: Repeated,
 ): Invocation {
   const names = definitions.map(({ name }) => name);
   const known = flagsOf(definitions.slice(1));
   checkValuesPresent(known, args, names.join(' '));
   const flags = readFlags(parser, known, names.join(' '));
-  const input = { flags, operands: parser.args, args } as unknown as CommandInput<never>;
+  const input = {
+    flags,
+    operands: parser.args,
+    repeated,
+    args: args.map(withoutPasswords),
+  } as unknown as CommandInput<never>;
   const run = must(definitions.at(-1)?.run);
   return { path: names.slice(1), flags, operands: parser.args, run: () => run(input) };
 }
@@ -87,7 +152,11 @@ function checkValuesPresent(flags: Flags, args: readonly string[], command: stri
 function build(
   definition: CommandDefinition,
   parents: readonly CommandDefinition[],
-  onSelected: (parser: Command, definitions: readonly CommandDefinition[]) => void,
+  onSelected: (
+    parser: Command,
+    definitions: readonly CommandDefinition[],
+    repeated: Repeated,
+  ) => void,
 ): Command {
   const { name, alias, summary, details, examples } = definition;
   const definitions = [...parents, definition];
@@ -107,6 +176,7 @@ function build(
   throwUsageErrors(
     parser,
     definitions.map((each) => each.name).join(' '),
+    Object.keys(flagsOf(definitions.slice(1))),
     definition.usageExitCode,
   );
   if (alias !== undefined) parser.alias(alias);
@@ -124,7 +194,12 @@ function build(
     const isDefault = child.name === definition.defaultSubcommand;
     parser.addCommand(build(child, definitions, onSelected), { isDefault });
   }
-  if (definition.run !== undefined) parser.action(() => onSelected(parser, definitions));
+  const repeated: Repeated[number][] = [];
+  for (const [flag, { isRepeatable }] of Object.entries(definition.flags ?? {})) {
+    if (isRepeatable !== true) continue;
+    parser.on(`option:${flag}`, (value: string) => void repeated.push({ name: flag, value }));
+  }
+  if (definition.run !== undefined) parser.action(() => onSelected(parser, definitions, repeated));
   return parser;
 }
 

@@ -10,7 +10,7 @@ import { CHECK, SIM } from './testing-commands.ts';
 export const QUORATE: CommandDefinition = {
   name: 'quorate',
   summary: 'A strictly serializable, distributed SQL database that speaks the PostgreSQL protocol',
-  examples: ['demo', 'sql -c "SELECT 1"', 'help start', '--version'],
+  examples: ['demo', 'sql -c "SELECT 1"', 'status', 'help start', '--version'],
   flags: {
     config: {
       value: 'file',
@@ -18,17 +18,20 @@ export const QUORATE: CommandDefinition = {
         "Read flags from a file, one `name = value` per line. Put it after the command's name. Flags on the command " +
         'line take precedence.',
     },
-    help: { short: 'h', description: 'Show the help of a command.' },
+    help: {
+      short: 'h',
+      description: 'Show the help. Before a host, `-h` means `--host` as in psql.',
+    },
   },
   subcommands: [
     DEMO,
     START,
     SQL,
+    STATUS,
+    DOCTOR,
     IMPORT,
     BACKUP,
     RESTORE,
-    STATUS,
-    DOCTOR,
     INIT,
     NODE,
     CERT,

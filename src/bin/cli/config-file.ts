@@ -4,6 +4,7 @@
  */
 import fs from 'node:fs';
 import { ConfigError } from '../../app/node/config.ts';
+import { withoutPasswords } from '../../app/client/connection-string.ts';
 
 interface FileArguments {
   readonly args: readonly string[];
@@ -35,7 +36,9 @@ export function parseConfigFile(text: string, file: string): FileArguments {
     const place = `${file}, line ${i + 1}`;
     const [, name, value] = /^(?:--)?([a-z][a-z0-9-]*)\s*=\s*(.+)$/.exec(setting) ?? [];
     if (name === undefined || value === undefined) {
-      throw new ConfigError(`${place}: "${setting}" is not NAME = VALUE, such as sql-port = 7432`);
+      throw new ConfigError(
+        `${place}: "${withoutPasswords(setting)}" is not NAME = VALUE, such as sql-port = 7432`,
+      );
     }
     if (places.has(name) && !REPEATABLE.includes(name))
       throw new ConfigError(`${place}: ${name} is set more than once`);

@@ -1,6 +1,5 @@
 /** Defaults that both a flag's definition and the command's implementation need. */
 
-export const DEFAULT_URL = 'postgres://quorate@127.0.0.1:7432/quorate';
 export const DEMO_DIR = './quorate-data';
 export const RESTART_AFTER_S = '5';
 export const RESTART_AFTER_MAX_S = 3600;

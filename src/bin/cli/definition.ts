@@ -42,7 +42,9 @@ export interface CommandInput<F extends Flags> {
   readonly flags: FlagValues<F>;
   /** The positional arguments. */
   readonly operands: readonly string[];
-  /** The unparsed arguments after the command's name, for reports that show how to repeat a run. */
+  /** The occurrences of all repeatable flags, in the order in which they were given. */
+  readonly repeated: readonly { readonly name: string; readonly value: string }[];
+  /** The unparsed arguments after the command's name, without passwords, for reports that show how to repeat a run. */
   readonly args: readonly string[];
 }
 
@@ -69,6 +71,8 @@ export interface CommandDefinition extends CommandText {
   readonly subcommands?: readonly CommandDefinition[];
   /** The subcommand that runs if none is named. */
   readonly defaultSubcommand?: string;
+  /** Set if the default subcommand takes a plain word as its argument, and so must detect mistyped subcommands. */
+  readonly checksOwnSubcommand?: true;
   /** Returns the exit code. Absent if the command has subcommands. */
   readonly run?: (input: CommandInput<never>) => Promise<number>;
 }

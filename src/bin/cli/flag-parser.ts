@@ -3,6 +3,8 @@ import { Command, Option } from 'commander';
 import { QuorateError } from '../../base/errors.ts';
 import type { Flag, FlagValues, Flags } from './definition.ts';
 import { flagDefault, flagDescription, flagSyntax } from './definition.ts';
+import { withoutPasswords } from '../../app/client/connection-string.ts';
+import { didYouMean } from '../../base/similar-words.ts';
 
 /** An invalid command line. The message is one line that ends with a pointer to the help. */
 export class UsageError extends QuorateError<'usage'> {
@@ -11,34 +13,63 @@ export class UsageError extends QuorateError<'usage'> {
 
   /** `command` is the full name, such as `quorate node list`. */
   constructor(problem: string, command: string, exitCode = 1) {
-    super('usage', `${problem}; see "${command} --help"`);
+    super('usage', `${withoutPasswords(problem)}; see "${command} --help"`);
     this.exitCode = exitCode;
   }
 }
 
-/** Parses flags that are known only at run time, such as the parameters of a benchmark workload. */
+/**
+ * Parses flags that are known only at run time, such as the parameters of a benchmark workload. `others` names the
+ * command's remaining flags, for suggestions.
+ */
 export function parseFlags<F extends Flags>(
   name: string,
   flags: F,
   args: readonly string[],
+  others: readonly string[] = [],
 ): FlagValues<F> {
   const parser = new Command().helpOption(false);
-  throwUsageErrors(parser, name);
+  throwUsageErrors(parser, name, [...Object.keys(flags), ...others]);
   addFlags(parser, flags);
   parser.parse(args, { from: 'user' });
   return readFlags(parser, flags, name) as FlagValues<F>;
 }
 
 /** Makes commander throw a `UsageError` where it would print a message and exit. */
-export function throwUsageErrors(parser: Command, name: string, exitCode?: number): void {
-  parser.configureOutput({ writeErr: () => {} }).exitOverride(({ code, message }) => {
-    // Commander answers a missing subcommand with the whole help.
-    const problem =
-      code === 'commander.help'
-        ? `missing subcommand (${parser.commands.map((each) => each.name()).join(', ')})`
-        : message.replace(/^error: /, '').replace('\n(Did', ' (did');
-    throw new UsageError(problem.replace(/\.$/, ''), name, exitCode);
+export function throwUsageErrors(
+  parser: Command,
+  name: string,
+  flagNames: readonly string[],
+  exitCode?: number,
+): void {
+  parser.showSuggestionAfterError(false).configureOutput({ writeErr: () => {} });
+  parser.exitOverride(({ code, message }) => {
+    const [, word = ''] = /'([^'=]*)/.exec(message) ?? [];
+    const subcommands = parser.commands.map((each) => each.name());
+    const flag = parser.args.find((arg) => /^--./.test(arg));
+    const problems: Readonly<Record<string, string>> = {
+      // Commander answers a missing subcommand with the whole help.
+      'commander.help': `missing subcommand (${subcommands.join(', ')})`,
+      'commander.unknownCommand': unknownCommand(word, subcommands),
+      // A command that passes unknown flags on as operands finds one too many.
+      ...(flag !== undefined && { 'commander.excessArguments': unknownOption(flag, flagNames) }),
+      'commander.unknownOption': unknownOption(word, flagNames),
+    };
+    const problem = problems[code] ?? message.replace(/^error: /, '').replace(/\.$/, '');
+    throw new UsageError(problem, name, exitCode);
   });
+}
+
+export function unknownCommand(word: string, names: readonly string[]): string {
+  return `unknown command '${word}'${didYouMean(word, names)}`;
+}
+
+/** The message omits a value after `=`, which may be a password. */
+export function unknownOption(arg: string, flagNames: readonly string[]): string {
+  const [flag = ''] = arg.split('=');
+  const flags = [...flagNames, 'help', 'config'].map((name) => `--${name}`);
+  const others = flags.filter((each) => each !== flag);
+  return `unknown option '${flag}'${didYouMean(flag, others)}`;
 }
 
 export function addFlags(parser: Command, flags: Flags): void {
@@ -49,7 +80,7 @@ export function addFlags(parser: Command, flags: Flags): void {
     if (flag.isRepeatable === true) {
       option.argParser<string[] | undefined>((value, earlier = []) => [...earlier, value]);
     }
-    parser.addOption(option.makeOptionMandatory(flag.isRequired === true));
+    parser.addOption(option);
   }
 }
 
@@ -59,7 +90,12 @@ export function readFlags(parser: Command, flags: Flags, command: string): Recor
   return Object.fromEntries(
     Object.entries(flags).map(([name, flag]) => {
       const value = given[new Option(`--${name}`).attributeName()];
-      if (flag.value === undefined) return [name, value === true];
+      // Commander stores `--no-align` as `align: false`.
+      if (flag.value === undefined) return [name, value === !name.startsWith('no-')];
+      // Commander would report this before an unknown option, which may be the same flag mistyped.
+      if (value === undefined && flag.isRequired === true) {
+        throw new UsageError(`required option '${flagSyntax(name, flag)}' not specified`, command);
+      }
       if (typeof value !== 'string') return [name, value ?? flag.default];
       return [name, convert(name, flag, value, command)];
     }),

@@ -27,7 +27,7 @@ import type { VerifyFlags } from '../cli/backup-commands.ts';
 import type { BackupStoreValues } from '../cli/backup-flags.ts';
 import { backupSettingsOf } from '../cli/backup-flags.ts';
 import { printEscaped } from './backup-statement.ts';
-import { describeError } from './client-connection.ts';
+import { describeError } from './sql/error-report.ts';
 
 export function listDirectly(location: string, flags: BackupStoreValues): Promise<number> {
   return withArchive(location, flags, async (archive) => {

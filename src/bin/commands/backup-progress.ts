@@ -8,7 +8,7 @@ import { printable } from '../../app/import/printable.ts';
 import type { ProgressLine } from '../../app/import/progress-line.ts';
 import { must } from '../../base/assert.ts';
 import { parseBackupLocation } from '../../base/kv/backup-location.ts';
-import { connectTo } from './client-connection.ts';
+import type { Connector } from './connect/connector.ts';
 
 export interface WatchedJob {
   readonly kind: 'backup' | 'continuous' | 'restore';
@@ -21,7 +21,11 @@ type JobRow = Readonly<Record<string, string | null | undefined>>;
 const POLL_MS = 250;
 
 /** Returns a function that ends the display and erases it. */
-export function showProgress(url: string, job: WatchedJob, line: ProgressLine): () => void {
+export function showProgress(
+  connector: Connector,
+  job: WatchedJob,
+  line: ProgressLine,
+): () => void {
   const stopped = new AbortController();
   const { signal } = stopped;
   let client: WireClient | undefined;
@@ -29,7 +33,7 @@ export function showProgress(url: string, job: WatchedJob, line: ProgressLine): 
     let lastError: string | undefined;
     for (;;) {
       await sleep(POLL_MS, undefined, { signal });
-      client ??= await connectTo(url);
+      client ??= await connector.connect();
       signal.throwIfAborted();
       const row = await findActiveJob(client, job);
       signal.throwIfAborted();

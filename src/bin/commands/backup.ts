@@ -3,6 +3,7 @@ import { quoteLiteral } from '../../../sql/parser/print/print.ts';
 import type { ClientFlags, CreateFlags, ListFlags, VerifyFlags } from '../cli/backup-commands.ts';
 import { BACKUP_STORE_FLAGS } from '../cli/backup-flags.ts';
 import { runBackupStatement, withOptions } from './backup-statement.ts';
+import type { ClusterFlags } from '../cli/cluster-flags.ts';
 
 export function runCreate(location: string, flags: CreateFlags & ClientFlags): Promise<number> {
   const { continuous, incremental, standalone, 'full-every': fullEvery, keep, key } = flags;
@@ -14,7 +15,7 @@ export function runCreate(location: string, flags: CreateFlags & ClientFlags): P
 export async function runList(location: string, flags: ListFlags): Promise<number> {
   if (namesStore(flags)) return (await import('./backup-direct.ts')).listDirectly(location, flags);
   const sql = `SHOW BACKUPS IN ${quoteLiteral(location)}`;
-  return runBackupStatement(sql, { url: flags.url, quiet: false });
+  return runBackupStatement(sql, flags);
 }
 
 export async function runVerify(location: string, flags: VerifyFlags): Promise<number> {
@@ -24,8 +25,8 @@ export async function runVerify(location: string, flags: VerifyFlags): Promise<n
   return runBackupStatement(`VERIFY BACKUP ${quoteLiteral(location)}${options}`, flags);
 }
 
-export function runJobs(url: string): Promise<number> {
-  return runBackupStatement('SHOW BACKUP JOBS', { url, quiet: false });
+export function runJobs(flags: ClusterFlags): Promise<number> {
+  return runBackupStatement('SHOW BACKUP JOBS', flags);
 }
 
 export function runCancel(location: string, flags: ClientFlags): Promise<number> {

@@ -8,6 +8,7 @@ import process from 'node:process';
 import readline from 'node:readline';
 import { checkTransactions, explain } from '../../app/check/check-history.ts';
 import { HistoryError, TransactionCollector, parseEvent } from '../../app/check/history.ts';
+import { UsageError, unknownOption } from '../cli/flag-parser.ts';
 
 export async function runCheck(file: string): Promise<number> {
   try {
@@ -26,6 +27,8 @@ export async function runCheck(file: string): Promise<number> {
     return verdict.isStrictlySerializable ? 0 : 1;
   } catch (error) {
     if (!(error instanceof HistoryError) && !isMissing(error)) throw error;
+    if (isMissing(error) && file.startsWith('--'))
+      throw new UsageError(unknownOption(file, []), 'quorate check', 2);
     process.stderr.write(`quorate: ${file}: ${error.message}\n`);
     return 2;
   }

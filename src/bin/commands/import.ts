@@ -6,10 +6,10 @@ import process from 'node:process';
 import { DATE_ORDERS } from '../../app/import/columns/dates.ts';
 import type { ImportOptions } from '../../app/import/import-file.ts';
 import { importFile } from '../../app/import/import-file.ts';
-import { printable } from '../../app/import/printable.ts';
 import { ProgressLine } from '../../app/import/progress-line.ts';
 import { ConfigError } from '../../app/node/config.ts';
-import { connectTo, describeError } from './client-connection.ts';
+import { Connector } from './connect/connector.ts';
+import { describeError } from './sql/error-report.ts';
 import type { ImportFlags } from '../cli/client-commands.ts';
 
 export async function runImport(file: string, values: ImportFlags): Promise<number> {
@@ -28,17 +28,17 @@ export async function runImport(file: string, values: ImportFlags): Promise<numb
     skipsUnknown: values['skip-unknown'],
     restarts: values.restart,
   };
+  const connector = Connector.of(values);
   try {
     await importFile(file, options, {
-      connect: () => connectTo(values.url),
+      connect: () => connector.connect(),
       print: (text) => void process.stdout.write(text),
       progress: new ProgressLine(process.stderr),
     });
     return 0;
   } catch (error) {
     if ((error as { severity?: string }).severity === undefined) throw error;
-    const lines = describeError(error).split('\n').map(printable);
-    process.stderr.write(`${lines.join('\n')}\n`);
+    process.stderr.write(`${describeError(error)}\n`);
     return 1;
   }
 }

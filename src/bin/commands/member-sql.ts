@@ -4,9 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QueryResult, WireClient } from '../../app/client/wire-client.ts';
-import { must } from '../../base/assert.ts';
 import { ConfigError } from '../../app/node/config.ts';
-import { connectTo, describeError } from './client-connection.ts';
+import { must } from '../../base/assert.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { NodeAddress } from './connect/cluster-name.ts';
+import { ConnectError, isAboutLogin } from './connect/connect-error.ts';
+import type { Connector } from './connect/connector.ts';
+import { describeError } from './sql/error-report.ts';
 
 interface MemberStatus {
   readonly replicas: number;
@@ -25,33 +29,39 @@ const ATTEMPT_MS = 300;
 const STALL_REASONS_MAX = 5;
 
 export class MemberSql {
-  readonly #urls: () => readonly string[];
+  readonly #connector: Connector;
+  readonly #leaving: number | undefined;
   #client: WireClient | undefined;
 
-  constructor(urls: () => readonly string[]) {
-    this.#urls = urls;
+  /** The node `leaving` is tried last. */
+  constructor(connector: Connector, leaving?: number) {
+    this.#connector = connector;
+    this.#leaving = leaving;
   }
 
-  /** Runs a statement with retries and failover, so it may execute more than once. Throws `ConfigError` on failure. */
+  /** Runs a statement with retries and failover, so it may execute more than once. Throws `QuorateError` on failure. */
   async queryWithRetries(text: string): Promise<QueryResult> {
     for (let attempt = 0; ; attempt++) {
-      const urls = this.#urls();
-      const url = urls[attempt % urls.length];
-      if (url === undefined)
-        throw new ConfigError('no member remains in the data directory: specify one with --url');
+      const addresses = this.#addressesFor(attempt);
       try {
-        this.#client ??= await connectTo(url);
+        this.#client ??= await this.#connector.connect(addresses);
         return must((await this.#client.query(text))[0]);
       } catch (error) {
         this.close();
-        const { severity, code } = error as { severity?: string; code?: string };
-        const isFinal = severity !== undefined && !TRANSIENT_CODES.includes(code);
-        if (isFinal || attempt === ATTEMPTS_MAX) {
-          throw error instanceof ConfigError ? error : new ConfigError(describeError(error));
+        if (!isTransient(error) || attempt === ATTEMPTS_MAX) {
+          throw error instanceof QuorateError ? error : new ConfigError(describeError(error));
         }
       }
       await sleep(ATTEMPT_MS);
     }
+  }
+
+  /** Each attempt begins at another node, because one that accepts the connection may still be cut off. */
+  #addressesFor(attempt: number): readonly NodeAddress[] {
+    const isLast = ({ nodeId }: NodeAddress): number => Number(nodeId === this.#leaving);
+    const addresses = this.#connector.addresses.toSorted((a, b) => isLast(a) - isLast(b));
+    const first = attempt % addresses.length;
+    return [...addresses.slice(first), ...addresses.slice(0, first)];
   }
 
   /** Returns the node's row of `SHOW NODES`, or undefined if it is not a member. */
@@ -77,7 +87,7 @@ export class MemberSql {
       }
       return [...whys.values()].slice(0, STALL_REASONS_MAX);
     } catch (error) {
-      if (error instanceof ConfigError) return [error.message];
+      if (error instanceof QuorateError) return [error.message];
       throw error;
     }
   }
@@ -86,4 +96,11 @@ export class MemberSql {
     this.#client?.destroy();
     this.#client = undefined;
   }
+}
+
+function isTransient(error: unknown): boolean {
+  if (error instanceof ConnectError)
+    return !error.failures.some((each) => isAboutLogin(each.error));
+  const { severity, code } = error as { severity?: string; code?: string };
+  return severity === undefined ? !(error instanceof QuorateError) : TRANSIENT_CODES.includes(code);
 }

@@ -5,19 +5,18 @@
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NODE_ID_MAX } from '../../base/ids.ts';
-import { withPort } from '../../base/ip-address.ts';
 import { queryNode } from '../../app/admin/query-node.ts';
-import { ConfigError } from '../../app/node/config.ts';
-import { nearestAddressOf } from '../../app/node/listen-addresses.ts';
-import { addNodeLikeLast } from '../../app/host/supervisor/add-node.ts';
-import { DEFAULT_URL, DEMO_DIR } from '../cli/defaults.ts';
 import { isLocked } from '../../app/host/directory/directory-lock.ts';
-import type { NodeDirectory } from '../../app/host/directory/host-nodes.ts';
-import { knownNodes, listedNodes, membersIn } from '../../app/host/directory/host-nodes.ts';
-import { MemberSql } from './member-sql.ts';
+import { knownNodes, listedNodes } from '../../app/host/directory/host-nodes.ts';
 import { belongsToRemovedNode, readConfig } from '../../app/host/directory/node-file.ts';
+import { addNodeLikeLast } from '../../app/host/supervisor/add-node.ts';
+import { printable } from '../../app/import/printable.ts';
+import { ConfigError } from '../../app/node/config.ts';
+import { NODE_ID_MAX } from '../../base/ids.ts';
 import type { NodeAction, NodeFlags } from '../cli/cluster-commands.ts';
+import { Connector } from './connect/connector.ts';
+import { MemberSql } from './member-sql.ts';
+import { alignColumns } from './output.ts';
 
 interface Target {
   readonly sql: MemberSql;
@@ -58,35 +57,19 @@ function idOf(text: string): number {
   throw new ConfigError(`"${text}" is not a valid node id: see "quorate node list"`);
 }
 
-/** Determines which nodes to connect to. The node that is being decommissioned is tried last. */
-function targetOf(
-  { data, url }: { readonly data?: string | undefined; readonly url?: string | undefined },
-  leaving: number,
-): Target {
-  const dir = path.resolve(data ?? DEMO_DIR);
-  if (url !== undefined) {
-    return { sql: new MemberSql(() => [url]), dir: data === undefined ? undefined : dir };
-  }
-  const urls = (): readonly string[] => {
-    const isLast = ({ config }: NodeDirectory): number => Number(config.nodeId === leaving);
-    return membersIn(dir)
-      .toSorted((a, b) => isLast(a) - isLast(b))
-      .map(({ config }) => nearestAddressOf(config))
-      .map(({ host, port }) => `postgres://quorate@${withPort(host, port)}/quorate`);
-  };
-  if (urls().length > 0) return { sql: new MemberSql(urls), dir };
-  if (data !== undefined) throw new ConfigError(`${dir} does not contain a cluster member`);
-  return { sql: new MemberSql(() => [DEFAULT_URL]), dir: undefined };
+/** With both `--url` and `--data`, the URL gives the address, and the directory gives the supervisor. */
+function targetOf(flags: NodeFlags, leaving: number): Target {
+  const { data, url } = flags;
+  const named = url === undefined ? flags : { ...flags, data: undefined };
+  const connector = Connector.of(named, { prefersDemo: true });
+  const dir = data === undefined ? connector.name.dir : path.resolve(data);
+  return { sql: new MemberSql(connector, leaving), dir };
 }
 
 async function list({ sql }: Target): Promise<void> {
   const { columns, rows } = await sql.queryWithRetries('SHOW NODES');
-  const lines = [columns, ...rows.map((row) => row.map((field) => field ?? ''))];
-  const widths = columns.map((_, i) => Math.max(...lines.map((line) => line[i]?.length ?? 0)));
-  for (const line of lines) {
-    const cells = line.map((cell, i) => cell.padEnd(widths[i] ?? 0));
-    process.stdout.write(`${cells.join('  ').trimEnd()}\n`);
-  }
+  const lines = [columns, ...rows.map((row) => row.map((field) => printable(field ?? '')))];
+  for (const cells of alignColumns(lines)) process.stdout.write(`${cells.join('  ').trimEnd()}\n`);
 }
 
 async function isSupervised(dir: string | undefined): Promise<boolean> {

@@ -29,12 +29,13 @@ import { WORKLOADS } from '../../app/sim/workloads/index.ts';
 import { replayWriter } from './replay-page.ts';
 import type { SimFlags } from '../cli/testing-commands.ts';
 import { SEED_RUN_FLAGS } from '../cli/seed-run-flags.ts';
+import { didYouMean } from '../../base/similar-words.ts';
 
 class UsageError extends QuorateError<'usage'> {
   override readonly name = 'UsageError';
 
   constructor(message: string) {
-    super('usage', message);
+    super('usage', `${message}\nSee "quorate sim --help".`);
   }
 }
 
@@ -57,7 +58,9 @@ export async function runSim(values: SimFlags, args: readonly string[]): Promise
 
 async function runScenario(name: string, values: SimFlags): Promise<number> {
   if (!isScenario(name)) {
-    throw new UsageError(`unknown scenario "${name}"; choose one of:\n${scenarioList().trimEnd()}`);
+    throw new UsageError(
+      `unknown scenario "${name}"${didYouMean(name, Object.keys(SCENARIOS))}; choose one of:\n${scenarioList().trimEnd()}`,
+    );
   }
   const flag = Object.entries(values).find(
     ([each, value]) => each in SEED_RUN_FLAGS && value !== undefined && value !== false,
@@ -147,7 +150,9 @@ function extrasOf(text: string | undefined): Pick<SimulationOptions, 'hasFeeds' 
 function oneOf<Name extends string>(what: string, text: string, names: readonly Name[]): Name {
   const found = names.find((name) => name === text);
   if (found !== undefined) return found;
-  throw new UsageError(`unknown ${what} "${text}"; choose from: ${names.join(', ')}`);
+  throw new UsageError(
+    `unknown ${what} "${text}"${didYouMean(text, names)}; choose from: ${names.join(', ')}`,
+  );
 }
 
 function seedsOf(seed: string | undefined, seeds: string | undefined): [number, number] {
@@ -179,8 +184,10 @@ async function workloadsOf(text: string | undefined): Promise<(() => Workload[])
     if (builtIn !== undefined) makers.push(builtIn);
     else if (/\.[cm]?js$/.test(name)) makers.push(await loaded(name));
     else {
-      const names = Object.keys(WORKLOADS).join(', ');
-      throw new UsageError(`unknown workload "${name}"; give a .js file or choose from: ${names}`);
+      const names = Object.keys(WORKLOADS);
+      throw new UsageError(
+        `unknown workload "${name}"${didYouMean(name, names)}; give a .js file or choose from: ${names.join(', ')}`,
+      );
     }
   }
   return () => makers.map((make) => make());

@@ -6,11 +6,13 @@ import type { CommandDefinition, Flags } from '../../../src/bin/cli/definition.t
 import { SETTING_FLAGS } from '../../../src/bin/cli/setting-flags.ts';
 import { flagTable } from './flag-table.ts';
 import { codeBlock, expectPage, list, prose, table } from './page.ts';
+import { CLUSTER_FLAGS } from '../../../src/bin/cli/cluster-flags.ts';
 
-/** Flags that settings.md describes. This page links to them. */
+/** Flags that are described once, in another place. */
 const SETTING_GROUPS: readonly (readonly [link: string, flags: Flags])[] = [
   ['[node settings](settings.md#node-settings)', SETTING_FLAGS],
   ['[client access settings](settings.md#client-access)', ACCESS_FLAGS],
+  ['[flags that name a cluster](#naming-a-cluster)', CLUSTER_FLAGS],
 ];
 
 function flagBlocks(flags: Flags): string[] {
@@ -60,11 +62,41 @@ it('cli.md describes every command and flag', async () => {
         ['Command', 'Purpose'],
         commands.map(({ name, summary }) => [`[\`${name}\`](#quorate-${name})`, summary]),
       ),
+      '## Naming a cluster',
+      prose(
+        'The commands that connect to a cluster share these flags, and read the `PG*` variables of psql. ' +
+          '[Use the command line](../guide/command-line.md) explains which takes precedence, how scripts run, and ' +
+          'what `status` prints.',
+      ),
+      flagTable(CLUSTER_FLAGS),
+      '## Exit codes',
+      table(
+        ['Code', 'Meaning'],
+        [
+          ['0', 'Success.'],
+          [
+            '1',
+            'Failure: a usage error, no connection, a failed statement, or a problem that the command checks for.',
+          ],
+          [
+            '2',
+            '`check`: a usage error, or a missing or malformed file. `start`: [a fatal error](error-codes.md#exit-codes-of-a-node).',
+          ],
+          [
+            '3',
+            '`sql`: an error ended a script, with `ON_ERROR_STOP` or `-1`. `start`: the node must be restarted to repair itself.',
+          ],
+          [
+            '130, 143',
+            'SIGINT (Ctrl-C) or SIGTERM interrupted the command. A node or a demo shuts down and exits with 0.',
+          ],
+        ],
+      ),
       '## Flags and configuration files',
       prose(
         'Write a flag as `--name value` or `--name=value`. Use the second form for a value that starts with a ' +
           'dash. If a flag is given twice, the last value wins, unless its description says that it may be ' +
-          'repeated. A usage error exits with code 1, or with code 2 for `check`.',
+          'repeated.',
       ),
       prose(
         'Every command accepts `--config FILE`, which reads flags from a file with one `name = value` per line. ' +

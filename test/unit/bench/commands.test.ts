@@ -6,7 +6,6 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { clusterAt } from '../../../bench/driver/cluster.ts';
 import { WORKLOADS } from '../../../bench/workloads/catalog.ts';
 import { parseSummary } from '../../../bench/workloads/pgbench-program.ts';
 import { runCommandLine } from '../../support/command-line.ts';
@@ -45,11 +44,17 @@ describe('quorate bench', () => {
     expect(await refusalOf('run', 'bank', '--clients', '0')).toContain('--clients takes');
     expect(await refusalOf('run', 'bank', '--trips', 'two')).toBe('--trips takes each or one');
     expect(await refusalOf('run', 'bank', '--set', 'x')).toContain('NAME=VALUE');
+    expect(await refusalOf('run', 'bank', '--clinets', '1')).toContain('(did you mean --clients?)');
+    expect(await refusalOf('run', 'bank', '--corss', '1')).toContain('(did you mean --cross?)');
+    expect(await refusalOf('lsit')).toContain('(did you mean list?)');
     const both = ['--cluster', dir, '--url', '127.0.0.1:1'];
     expect(await refusalOf('run', 'bank', ...both)).toContain('not both');
-    expect(await refusalOf('run', 'bank', '--cluster', dir)).toContain('cluster.json');
+    expect(await refusalOf('run', 'bank', '--cluster', dir)).toContain(
+      'does not contain a cluster',
+    );
     expect(await refusalOf('run', 'bank', '--url', 'nowhere')).toContain('not HOST:PORT');
-    expect(() => clusterAt('a:1,b:2', 'a:3')).toThrow('the same number of addresses');
+    const uneven = ['--url', '127.0.0.1:1,127.0.0.1:2', '--http', '127.0.0.1:3'];
+    expect(await refusalOf('run', 'bank', ...uneven)).toContain('the same number of addresses');
   });
 
   it('refuses to compare files that are not benchmark results', async () => {

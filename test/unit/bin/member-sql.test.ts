@@ -4,10 +4,11 @@ import { rangeId } from '../../../src/base/ids.ts';
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
 import { MemberSql } from '../../../src/bin/commands/member-sql.ts';
 import { startLocalServer } from '../../support/local-server.ts';
+import { Connector } from '../../../src/bin/commands/connect/connector.ts';
 
 it('lists each blocking range once, by its id or, if that is unknown, by its key span', async () => {
   const server = await startLocalServer();
-  const sql = new MemberSql(() => [`postgres://quorate@127.0.0.1:${server.port}/quorate`]);
+  const sql = new MemberSql(Connector.of({ url: `127.0.0.1:${server.port}` }));
   try {
     expect(await sql.stallReasons()).toEqual([]);
     const all = { start: KEY_MIN, end: KEY_MAX, leader: undefined, sizeBytes: undefined };

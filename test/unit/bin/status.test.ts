@@ -49,7 +49,9 @@ async function said(...args: string[]): Promise<string> {
   expect(await runCommandLine('status', ...args)).toBe(1);
   const text = write.mock.calls.join('');
   write.mockRestore();
-  return text.trim().replace(`${at}  `, '');
+  const [verdict, line = ''] = text.split('\n');
+  expect(verdict).toBe('unknown: no node has reported its status');
+  return line.trim().replace(`${at}  `, '');
 }
 
 it('uses plain HTTP by default, and HTTPS when logging in', async () => {
@@ -70,7 +72,8 @@ it('explains a missing password, an unreadable CA file and an invalid address', 
   const refused = (...args: string[]): Promise<unknown> =>
     runCommandLine('status', ...args).catch(String);
   expect(await refused('--http', at, '--user', 'ann')).toMatch(/requires a password in PGPASSWORD/);
-  expect(await refused('--user', 'ann')).toMatch(/specify their addresses with --http/);
+  expect(await refused('--http', at, '--url', at)).toMatch(/either --http or a SQL address/);
+  expect(await refused('--http', `https://ann:secret@${at}`)).not.toContain('secret');
   expect(await refused('--http', at, '--ca', `${ca}.old`)).toMatch(/cannot read .* \(ENOENT\)/);
   expect(await refused('--http', 'db1')).toMatch(/"db1" is not HOST:PORT/);
 });

@@ -8,7 +8,7 @@ import { afterAll, expect, it, vi } from 'vitest';
 import { lockDirectory } from '../../../src/app/host/directory/directory-lock.ts';
 import { checkFreeSpace, joinCluster, parseAddresses } from '../../../src/app/host/join/join.ts';
 import { saveConfig } from '../../../src/app/host/directory/node-file.ts';
-import { addressesIn } from '../../../src/bin/commands/status.ts';
+import { addressesInDirectory } from '../../../src/bin/commands/status/http-source.ts';
 import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import { nearestAddressOf } from '../../../src/app/node/listen-addresses.ts';
 
@@ -51,9 +51,7 @@ it("finds a node's address from its data directory", () => {
   const ports = { sqlPort: 1, httpPort: 2, peerPort: 3 };
   const members = [{ id: 1, host, peerPort: 3 }];
   saveConfig(dir, { nodeId: 1, host, ...ports, clusterId: 'x', members, settings });
-  expect(addressesIn({ data: dir, http: undefined, user: undefined, ca: undefined })).toEqual([
-    { host, httpPort: 2 },
-  ]);
+  expect(addressesInDirectory(dir)).toEqual([{ nodeId: 1, host, httpPort: 2 }]);
 });
 
 it('prefers a loopback address for SQL, which needs no password', () => {

@@ -1,0 +1,56 @@
+/** `quorate doctor`: collects the status of every node in a cluster and reports what needs fixing. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { backupNotes } from '../../../app/admin/diagnose-backups.ts';
+import type { Finding } from '../../../app/admin/findings.ts';
+import type { StatusFlags } from '../../cli/client-commands.ts';
+import type { StatusSource } from './survey.ts';
+import {
+  assess,
+  findingLine,
+  isProblem,
+  printJson,
+  printLines,
+  verdictLine,
+  withStatusSource,
+} from './verdict.ts';
+
+/** Pause between the two status requests. The first request makes the nodes measure their round-trip times. */
+const MEASURE_MS = 1000;
+/** Scripts written for earlier releases look for this line. */
+const NO_PROBLEMS = 'nothing to mend';
+
+export function runDoctor(flags: StatusFlags): Promise<number> {
+  return withStatusSource(flags, async (source) => {
+    let survey = await source.survey();
+    if (survey.nodes.some(({ status }) => status !== undefined)) {
+      await sleep(MEASURE_MS);
+      survey = await source.survey();
+    }
+    const isAvailable = ['healthy', 'degraded'].includes(assess(survey).verdict);
+    const assessment = assess(survey, isAvailable ? await catalogFindings(source) : []);
+    const notes = backupNotes(survey.nodes.flatMap(({ status }) => status ?? []));
+    const problems = assessment.findings.filter(isProblem);
+    if (flags.json) printJson({ ...assessment, notes });
+    else {
+      printLines([
+        verdictLine(assessment),
+        ...(problems.length === 0 ? [NO_PROBLEMS] : problems.map(findingLine)),
+        ...assessment.findings.filter((each) => !isProblem(each)).map(findingLine),
+        ...notes.map((note) => `note: ${note}`),
+      ]);
+    }
+    return problems.length === 0 ? 0 : 1;
+  });
+}
+
+async function catalogFindings(source: StatusSource): Promise<readonly Finding[]> {
+  const texts = await source.checkCatalogs().then(
+    (problems) =>
+      problems.map(
+        ({ datname, problem }) =>
+          `the catalog of database ${datname} is inconsistent: ${problem}. Please report this as a bug.`,
+      ),
+    (error: unknown) => [`the catalogs could not be checked: ${(error as Error).message}`],
+  );
+  return texts.map((text) => ({ id: 'catalog', severity: 'warning', text }));
+}
