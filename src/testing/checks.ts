@@ -22,6 +22,10 @@ export function checkSize(nodes: unknown): void {
   checkInteger('nodes', nodes, 1, MEMBERS_MAX);
 }
 
+export function checkPort(port: unknown): void {
+  if (port !== undefined) checkInteger('port', port, 0, 65_535);
+}
+
 export function checkNode(node: unknown, nodes: readonly number[]): void {
   if (nodes.includes(node as number)) return;
   throw new RangeError(

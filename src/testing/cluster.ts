@@ -1,17 +1,17 @@
 /**
- * Implements the public `Cluster` interface. A cluster has an initial image, the `ClusterRuntime` that runs its nodes, and its
- * forks. The nodes of a fork, or of a cluster that was reset, start lazily on first use. Cluster-wide operations run
- * one at a time, in call order.
+ * Implements the public `Cluster` interface. A cluster has an initial image, the `ClusterRuntime` that runs its nodes,
+ * and its forks. The nodes of a fork, or of a cluster that was reset, start lazily on first use. Cluster-wide
+ * operations run one at a time, in call order.
  */
 import { EPOCH_UNIX_MS, TICKS_PER_MS, TS_MAX } from '../base/timestamp.ts';
 import type { Random } from '../base/env/env.ts';
-import { checkGroups, checkNode } from './checks.ts';
+import { checkGroups, checkNode, checkOptions, checkPort } from './checks.ts';
 import { millisecondsOf } from './duration.ts';
-import { ClusterEndpoint } from './endpoint.ts';
+import { EndpointPool } from './endpoint.ts';
 import { realMs } from './real-time.ts';
 import type { Image } from './cluster-runtime.ts';
 import { ClusterRuntime } from './cluster-runtime.ts';
-import type { Cluster, Duration, Endpoint, QueryResult, Queryable, Session } from './types.ts';
+import type { Cluster, Duration, ForkOptions } from './types.ts';
 
 /** The initial state of a cluster, to which `reset` returns. */
 export interface Origin {
@@ -27,42 +27,25 @@ const CLOSED = 'the cluster is closed';
 /** Upper limit of the wall clock: one year before HLC timestamps overflow. */
 const WALL_MAX_MS = EPOCH_UNIX_MS + TS_MAX / TICKS_PER_MS - 365 * 86_400_000;
 
-export class MemoryCluster implements Cluster {
+export class ClusterPool extends EndpointPool {
   readonly nodes: readonly number[];
   readonly #origin: Origin;
   readonly #onClose: () => void;
-  readonly #forks = new Set<MemoryCluster>();
-  readonly #any: ClusterEndpoint;
-  readonly #byNode = new Map<number, ClusterEndpoint>();
+  readonly #forks = new Set<ClusterPool>();
+  readonly #byNode = new Map<number, EndpointPool>();
   /** The running nodes. Undefined until they are started. */
   #runtime: ClusterRuntime | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
   constructor(origin: Origin, onClose: () => void = () => undefined) {
+    super({ ensureRuntime: () => this.start(), checkOpen: () => this.#checkOpen() }, undefined);
     this.nodes = Object.freeze(origin.image.storages.map((_, i) => i + 1));
     this.#origin = origin;
     this.#onClose = onClose;
-    this.#any = this.#endpointOf(undefined);
   }
 
-  get url(): string {
-    return this.#any.url;
-  }
-
-  query<R>(text: string, parameters?: readonly unknown[]): Promise<QueryResult<R>> {
-    return this.#any.query(text, parameters);
-  }
-
-  transaction<T>(body: (tx: Queryable) => Promise<T>): Promise<T> {
-    return this.#any.transaction(body);
-  }
-
-  connect(): Promise<Session> {
-    return this.#any.connect();
-  }
-
-  node(node: number): Endpoint {
+  node(node: number): EndpointPool {
     this.#checkOpen();
     checkNode(node, this.nodes);
     const endpoint = this.#byNode.get(node) ?? this.#endpointOf(node);
@@ -74,15 +57,30 @@ export class MemoryCluster implements Cluster {
     return this.#enqueue(() => this.#started());
   }
 
-  fork(): Promise<Cluster> {
-    return this.#enqueue(async () => {
+  /** Opens the chosen port, if any, and returns the cluster with its public type. Closes the cluster on failure. */
+  async publish(port: number | undefined): Promise<Cluster> {
+    try {
+      if (port !== undefined) await this.listen(port);
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+    return this as unknown as Cluster;
+  }
+
+  async fork(options: ForkOptions = {}): Promise<Cluster> {
+    checkOptions(options, ['port']);
+    const { port } = options;
+    checkPort(port);
+    const created = await this.#enqueue(async () => {
       const image = (await this.#runtime?.image()) ?? this.#origin.image;
       this.#checkOpen();
       const origin = { ...this.#origin, image, wallMs: this.#wallMs(), realMs: realMs() };
-      const fork: MemoryCluster = new MemoryCluster(origin, () => this.#forks.delete(fork));
+      const fork: ClusterPool = new ClusterPool(origin, () => this.#forks.delete(fork));
       this.#forks.add(fork);
       return fork;
     });
+    return created.publish(port);
   }
 
   reset(): Promise<void> {
@@ -136,13 +134,13 @@ export class MemoryCluster implements Cluster {
     return this.close();
   }
 
-  #endpointOf(node: number | undefined): ClusterEndpoint {
+  #endpointOf(node: number): EndpointPool {
     const host = { ensureRuntime: () => this.start(), checkOpen: () => this.#checkOpen() };
-    return new ClusterEndpoint(host, node);
+    return new EndpointPool(host, node);
   }
 
-  #endpoints(): ClusterEndpoint[] {
-    return [this.#any, ...this.#byNode.values()];
+  #endpoints(): EndpointPool[] {
+    return [this, ...this.#byNode.values()];
   }
 
   #checkOpen(): void {
@@ -182,14 +180,17 @@ export class MemoryCluster implements Cluster {
   }
 
   #fault(act: (room: ClusterRuntime) => void): Promise<void> {
-    return this.#withForks((room) => {
+    return this.#withForks(async (room, cluster) => {
       act(room);
-      return room.settle();
+      await room.settle();
+      await Promise.all(cluster.#endpoints().map((endpoint) => endpoint.awaitDisconnects()));
     });
   }
 
-  async #withForks(act: (room: ClusterRuntime) => Promise<void>): Promise<void> {
-    await this.#enqueue(async () => act(await this.#started()));
+  async #withForks(
+    act: (room: ClusterRuntime, cluster: ClusterPool) => Promise<void>,
+  ): Promise<void> {
+    await this.#enqueue(async () => act(await this.#started(), this));
     for (const fork of [...this.#forks]) {
       await fork.#withForks(act).catch((error: unknown) => {
         if (fork.#closing === undefined) throw error;

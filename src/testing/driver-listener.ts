@@ -5,15 +5,18 @@
 import type net from 'node:net';
 import { createRequire } from 'node:module';
 import { USER } from './connection.ts';
+import { clearRealTimeout, setRealTimeout } from './real-time.ts';
 import type { RelayTarget } from './relay.ts';
 import { Relay } from './relay.ts';
 
 const HOST = '127.0.0.1';
 const BACKLOG = 511;
 const CATCH_UP_MAX_MS = 1000;
+/** Real-time limit for a driver to notice a closed connection. An idle psql, for example, never reads its socket. */
+const DISCONNECT_MAX_MS = 250;
 
 export class DriverListener {
-  readonly url: string;
+  url = '';
   readonly #server: net.Server;
   readonly #relays = new Set<Relay>();
 
@@ -28,7 +31,48 @@ export class DriverListener {
       this.#relays.add(relay);
       socket.once('close', () => this.#relays.delete(relay));
     });
-    this.url = `postgres://${USER}@${HOST}:${listenSync(this.#server.unref())}/${USER}`;
+    this.#server.unref();
+  }
+
+  listenOnAnyPort(): this {
+    this.url = urlOf(listenSync(this.#server));
+    return this;
+  }
+
+  /** Listens on `port`, or on any free port if it is 0. */
+  listen(port: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#server.on('error', (cause: NodeJS.ErrnoException) => {
+        const { code } = cause;
+        const why = code === 'EADDRINUSE' ? 'is already in use' : `cannot be opened (${code})`;
+        const advice = 'choose another port, or omit the option to get a free one';
+        reject(
+          Object.assign(new Error(`port ${port} of ${HOST} ${why}; ${advice}`, { cause }), {
+            code,
+          }),
+        );
+      });
+      this.#server.listen({ host: HOST, port, backlog: BACKLOG, exclusive: true }, () => {
+        this.url = urlOf((this.#server.address() as net.AddressInfo).port);
+        resolve();
+      });
+    });
+  }
+
+  /**
+   * Waits until drivers have closed their end of the connections that a node has closed. A pool has then discarded
+   * these connections, and does not use one for the next statement.
+   */
+  async awaitDisconnects(): Promise<void> {
+    const closing = [...this.#relays].flatMap((relay) => relay.takeDisconnect() ?? []);
+    if (closing.length === 0) return;
+    await new Promise<void>((resolve) => {
+      const timer = setRealTimeout(resolve, DISCONNECT_MAX_MS);
+      void Promise.all(closing).then(() => {
+        clearRealTimeout(timer);
+        resolve();
+      });
+    });
   }
 
   /** Detaches all connections from their nodes. Idle connections reattach to the new nodes when they are next used. */
@@ -57,6 +101,10 @@ export class DriverListener {
     const requests = Array.from(this.#relays, ({ trail }) => trail.cancelRequestFor(bytes));
     return requests.find((request) => request !== undefined) ?? bytes;
   }
+}
+
+function urlOf(port: number): string {
+  return `postgres://${USER}@${HOST}:${port}/${USER}`;
 }
 
 /**

@@ -13,10 +13,12 @@ export type {
   Endpoint,
   ExploreOptions,
   ExploreResult,
+  ForkOptions,
   QueryResult,
   Queryable,
   Row,
   Scenario,
   Session,
+  TestPool,
   Transactional,
 } from './types.ts';

@@ -1,9 +1,12 @@
 /** Converts JavaScript values to statement parameters in the same way as the `pg` driver. */
+import { loadedPg } from './pg-package.ts';
 
 export type WireValue = string | Buffer | null;
 
 export function wireValueOf(value: unknown): WireValue {
   if (value === null || value === undefined) return null;
+  const { toPostgres } = value as { toPostgres?: unknown };
+  if (typeof toPostgres === 'function') return wireValueOf(toPostgres.call(value, wireValueOf));
   if (!ArrayBuffer.isView(value)) return textOf(value);
   return Buffer.from(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
 }
@@ -27,8 +30,7 @@ function objectText(value: object): string {
   if (Array.isArray(value)) return `{${value.map(elementText).join(',')}}`;
   // `instanceof` would fail here, because fake timer libraries replace the `Date` class.
   if (Object.prototype.toString.call(value) === '[object Date]') return dateText(value as Date);
-  const { toPostgres } = value as { toPostgres?: unknown };
-  return typeof toPostgres === 'function' ? textOf(toPostgres.call(value)) : JSON.stringify(value);
+  return JSON.stringify(value);
 }
 
 function elementText(element: unknown): string {
@@ -38,14 +40,17 @@ function elementText(element: unknown): string {
   return Array.isArray(element) ? text : `"${text.replace(/["\\]/g, '\\$&')}"`;
 }
 
-/** Formats a date in local time, because `timestamp` and `date` results are parsed as local time too. */
+/** Formats a date in local time by default, because `timestamp` and `date` results are parsed as local time too. */
 function dateText(date: Date): string {
   if (Number.isNaN(date.getTime())) throw new TypeError('an invalid Date cannot be a parameter');
   const pad = (number: number, length = 2): string => String(number).padStart(length, '0');
-  const year = date.getFullYear();
-  const day = `${pad(year < 1 ? 1 - year : year, 4)}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`;
-  const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map((each) => pad(each));
-  const behind = date.getTimezoneOffset();
+  const isUtc = loadedPg()?.defaults.parseInputDatesAsUTC === true;
+  const part = (name: 'FullYear' | 'Month' | 'Date' | 'Hours' | 'Minutes' | 'Seconds'): number =>
+    isUtc ? date[`getUTC${name}`]() : date[`get${name}`]();
+  const year = part('FullYear');
+  const day = `${pad(year < 1 ? 1 - year : year, 4)}-${pad(part('Month') + 1)}-${pad(part('Date'))}`;
+  const time = [part('Hours'), part('Minutes'), part('Seconds')].map((each) => pad(each));
+  const behind = isUtc ? 0 : date.getTimezoneOffset();
   const minutes = Math.trunc(Math.abs(behind));
   const zone = `${behind > 0 ? '-' : '+'}${pad(Math.floor(minutes / 60))}:${pad(minutes % 60)}`;
   return `${day}T${time.join(':')}.${pad(date.getMilliseconds(), 3)}${zone}${year < 1 ? ' BC' : ''}`;

@@ -27,6 +27,7 @@ export class Relay {
   readonly #host: RelayHost;
   #attached: { readonly room: ClusterRuntime; readonly line: ClientSocket } | undefined;
   #hasReceivedInput = false;
+  #disconnect: Promise<unknown> | undefined;
 
   constructor(socket: net.Socket, host: RelayHost) {
     this.#socket = socket;
@@ -52,12 +53,20 @@ export class Relay {
       },
       onClose: () => {
         this.#leave();
+        this.#disconnect = new Promise((resolve) => this.#socket.once('close', resolve));
         this.#socket.end();
       },
     });
     room.timeline.countSocket(1);
     this.#attached = { room, line };
     for (const message of this.trail.replayMessages()) line.send(message);
+  }
+
+  /** If the node has closed the connection since the last call, returns a promise for the driver closing its end. */
+  takeDisconnect(): Promise<unknown> | undefined {
+    const disconnect = this.#disconnect;
+    this.#disconnect = undefined;
+    return disconnect;
   }
 
   detach(): void {

@@ -1,9 +1,15 @@
 /**
- * The public types of `quorate/testing`. This file imports nothing, so that users never compile Quorate's internal
- * types.
+ * The public types of `quorate/testing`. This file imports only the types of `pg`, so that users never compile
+ * Quorate's internal types.
  */
+import type { FieldDef, Pool, PoolClient } from 'pg';
 
-export interface ClusterOptions {
+export interface ForkOptions {
+  /** The port of `url` on 127.0.0.1, which is then opened immediately. Default: any free port, opened on first use. */
+  readonly port?: number | undefined;
+}
+
+export interface ClusterOptions extends ForkOptions {
   /** Number of nodes, from 1 to 7. Node ids start at 1. Default: 3. */
   readonly nodes?: number;
   /**
@@ -45,21 +51,35 @@ export interface Transactional extends Queryable {
   transaction<T>(body: (tx: Queryable) => Promise<T>): Promise<T>;
 }
 
-/** One connection to one node. Like a network connection, it is lost when the node crashes. */
-export interface Session extends Transactional {
+/** `query` as in `Queryable`, followed by all the forms that `pg` accepts. */
+type Query = (<R = Row>(
+  text: string,
+  parameters?: readonly unknown[],
+) => Promise<QueryResult<R> & { readonly fields: FieldDef[]; readonly oid: number }>) &
+  Pool['query'];
+
+/** One connection to one node, usable as a `pg.PoolClient`. It is lost when the node crashes. */
+export interface Session extends PoolClient, Transactional {
   readonly node: number;
+  query: Query;
+  /** Ends the session. `release` returns it to the pool instead. */
   close(): Promise<void>;
 }
 
+/** A pool of in-memory sessions, usable as a `pg.Pool`. */
+export interface TestPool extends Pool, Transactional {
+  query: Query;
+  /** Checks out a separate session. */
+  connect: (() => Promise<Session>) & Pool['connect'];
+}
+
 /** A target for queries: a cluster, or one of its nodes. */
-export interface Endpoint extends Transactional {
+export interface Endpoint extends TestPool {
   /**
    * A connection string for any PostgreSQL driver. The first access opens a port on 127.0.0.1, which stays open until
-   * the cluster is closed.
+   * the cluster is closed. Each connection to a cluster's port goes to the first node that has a majority.
    */
   readonly url: string;
-  /** Opens a dedicated session. */
-  connect(): Promise<Session>;
 }
 
 /** Adds `Symbol.asyncDispose` if the user's TypeScript `lib` declares it. */
@@ -80,7 +100,7 @@ export interface Cluster extends Endpoint, AsyncDisposal {
    */
   node(node: number): Endpoint;
   /** Creates another cluster that starts with the data committed so far. All its nodes are up and connected. */
-  fork(): Promise<Cluster>;
+  fork(options?: ForkOptions): Promise<Cluster>;
   /**
    * Restores the initial state and ends all faults. A fork returns to the data it was created with, and any other
    * cluster becomes empty.
@@ -107,16 +127,16 @@ export interface Scenario<Name extends string = string> {
   readonly setup?: (db: Cluster) => Promise<unknown>;
   /**
    * The application code, as one function for each client. The names appear in the failure trace. All clients run
-   * concurrently, each with its own connection.
+   * concurrently, each with its own pool.
    */
-  readonly clients: Readonly<Record<Name, (db: Transactional) => Promise<unknown>>>;
+  readonly clients: Readonly<Record<Name, (db: TestPool) => Promise<unknown>>>;
   /**
    * Checks the final state, after all clients have finished and all faults are healed. It fails the run by throwing or
    * returning false. `outcomes` has the value or error of each client. Clients can be missing from it, because
    * shrinking removes those that a failure does not need.
    */
   readonly invariant?: (
-    db: Queryable,
+    db: TestPool,
     outcomes: Readonly<Partial<Record<Name, PromiseSettledResult<unknown>>>>,
   ) => unknown;
 }

@@ -1,65 +1,72 @@
 /**
- * Runs one of the user's client functions during an `explore` run. Each statement is held back until the plan releases
- * it. The connection behaves like a pooled one: if it is lost or its node cannot serve, it is replaced between
- * transactions, never inside one.
+ * Runs one of the user's client functions during an `explore` run. The function gets a pool, and each statement of any
+ * of its sessions is held back until the plan releases it. Answers are held back too, until the cluster's time is
+ * frozen. The user's code thus never races with the nodes, and issues its statements in the same order in every run.
  */
-import { clientOver } from '../client.ts';
-import type { Answer, Request } from '../connection.ts';
-import { Connection } from '../connection.ts';
-import { clearRealTimeout, setRealTimeout } from '../real-time.ts';
 import type { ClusterRuntime } from '../cluster-runtime.ts';
-import type { Transactional } from '../types.ts';
-import type { Exchange, HistoryEvent } from './history.ts';
-import { isTransientError } from './history.ts';
+import type { Answer, Request } from '../connection.ts';
+import { clearRealTimeout, setRealTimeout, yieldToEventLoop } from '../real-time.ts';
+import type { TestPool } from '../types.ts';
+import type { LinkContext } from './client-link.ts';
+import { ClientLink } from './client-link.ts';
+import type { HistoryEvent } from './history.ts';
+import { scenarioPool } from './scenario-pool.ts';
 
 /** Real-time limit for the work that a client function does between two statements. */
 const THINKING_MAX_MS = 10_000;
-const BEGINS = /^\s*(begin|start)\b/i;
-const ENDS = /^\s*(commit|end|abort|rollback(?!.*\bto\b))\b/is;
+/** Real-time limit for such work while another statement of the same client is blocked. */
+const BLOCKED_THINKING_MAX_MS = 500;
+
+interface Held {
+  readonly link: ClientLink;
+  readonly request: Request;
+  readonly resolve: (answer: Answer) => void;
+}
 
 export class Actor {
   readonly name: string;
   /** The result of the client function. Undefined while the function is still running. */
   outcome: PromiseSettledResult<unknown> | undefined;
-  readonly #runtime: ClusterRuntime;
-  readonly #history: HistoryEvent[];
-  readonly #waiting: { readonly request: Request; readonly resolve: (answer: Answer) => void }[] =
-    [];
-  #node: number;
-  #connection: Connection | undefined;
-  #isBusy = false;
+  readonly #context: LinkContext;
+  readonly #node: number;
+  readonly #links: ClientLink[] = [];
+  readonly #waiting: Held[] = [];
+  /** Links with a statement that has been sent and not yet answered. */
+  readonly #busy = new Set<ClientLink>();
+  readonly #undelivered: (() => void)[] = [];
   #isOver = false;
   #onChange: (() => void) | undefined;
 
   constructor(room: ClusterRuntime, history: HistoryEvent[], at: { name: string; node: number }) {
     this.name = at.name;
     this.#node = at.node;
-    this.#runtime = room;
-    this.#history = history;
+    const hold = (link: ClientLink, request: Request): Promise<Answer> =>
+      new Promise((resolve) => {
+        this.#waiting.push({ link, request, resolve });
+        this.#onChange?.();
+      });
+    this.#context = { room, history, client: at.name, hold };
   }
 
-  /** Whether a statement has been sent and not yet answered. */
+  /** Whether the client can do nothing until one of its statements is answered. */
   get isBusy(): boolean {
-    return this.#isBusy;
+    return this.#busy.size > 0 && this.#undelivered.length === 0 && !this.isReady;
   }
 
   /** Whether the client has a statement that can be sent now. */
   get isReady(): boolean {
-    return !this.#isBusy && this.#waiting.length > 0;
+    return this.#waiting.some(({ link }) => !this.#busy.has(link));
   }
 
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  async start(run: (db: Transactional) => Promise<unknown>): Promise<void> {
-    this.#connection = await Connection.open(this.#runtime, this.#node);
-    const ask = (request: Request): Promise<Answer> =>
-      new Promise((resolve) => {
-        this.#waiting.push({ request, resolve });
-        this.#onChange?.();
-      });
-    const running = Promise.resolve().then(() => run(clientOver({ ask })));
+  async start(run: (db: TestPool) => Promise<unknown>): Promise<void> {
+    const shared = this.#newLink();
+    await shared.open();
+    const db = scenarioPool((isShared) => Promise.resolve(isShared ? shared : this.#newLink()));
+    const running = Promise.resolve().then(() => run(db));
     void Promise.allSettled([running]).then(([outcome]) => {
       this.outcome = outcome;
       this.#onChange?.();
@@ -67,80 +74,75 @@ export class Actor {
   }
 
   /**
-   * Waits until the client function issues its next statement or finishes. The cluster's time is frozen meanwhile, so
-   * the real duration does not affect the run.
+   * Delivers the answers, and waits until the client function issues its next statement or finishes. The cluster's time
+   * is frozen meanwhile, so the real duration does not affect the run.
    */
   async think(): Promise<void> {
-    if (this.#isBusy || this.#isOver) return;
-    if (this.#waiting.length === 0 && this.outcome === undefined) await this.#change();
+    if (this.#isOver) return;
+    for (const deliver of this.#undelivered.splice(0)) {
+      deliver();
+      await yieldToEventLoop();
+    }
+    if (this.#busy.size > 0) return;
+    if (
+      this.#waiting.length === 0 &&
+      this.outcome === undefined &&
+      !(await this.#changes(THINKING_MAX_MS))
+    ) {
+      const what =
+        'is waiting for something other than the database, such as another client or a fake timer';
+      throw new Error(`the client "${this.name}" ${what}`);
+    }
     if (this.#waiting.length > 0) return;
     this.#isOver = true;
-    this.#disconnect();
+    for (const link of this.#links)
+      link.close(() => new Error('the client function has already finished'));
     if (this.outcome?.status !== 'rejected') return;
-    this.#history.push({ kind: 'threw', client: this.name, error: this.outcome.reason });
+    this.#context.history.push({ kind: 'threw', client: this.name, error: this.outcome.reason });
   }
 
-  /** Sends the client's next statement, if one is ready. */
-  send(): void {
-    const next = this.isReady ? this.#waiting.shift() : undefined;
-    if (next === undefined) return;
-    this.#isBusy = true;
-    void this.#exchange(next.request).then((answer) => {
-      this.#isBusy = false;
-      next.resolve(answer);
+  /**
+   * Gives a blocked client real time to continue in another of its sessions, which may hold the lock and be waiting for
+   * a timer or a file.
+   */
+  async thinkWhileBlocked(): Promise<void> {
+    const hasOpenTransaction = this.#links.some(
+      (link) => link.isOpen && link.status !== 'I' && !this.#busy.has(link),
+    );
+    if (this.isBusy && hasOpenTransaction) await this.#changes(BLOCKED_THINKING_MAX_MS);
+  }
+
+  /** Sends the oldest statement that is ready. Returns a function that reports whether it has been answered. */
+  send(): () => boolean {
+    const at = this.#waiting.findIndex(({ link }) => !this.#busy.has(link));
+    const [next] = at < 0 ? [] : this.#waiting.splice(at, 1);
+    if (next === undefined) return () => true;
+    const { link, request, resolve } = next;
+    this.#busy.add(link);
+    void link.send(request).then((answer) => {
+      this.#busy.delete(link);
+      this.#undelivered.push(() => resolve(answer));
     });
+    return () => !this.#busy.has(link);
   }
 
-  #change(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const timer = setRealTimeout(() => {
-        const what =
-          'is waiting for something other than the database, such as another client or a fake timer';
-        reject(new Error(`the client "${this.name}" ${what}`));
-      }, THINKING_MAX_MS);
+  #newLink(): ClientLink {
+    const link = new ClientLink(this.#context, this.#links.length, this.#node);
+    this.#links.push(link);
+    return link;
+  }
+
+  /** Waits until the client issues a statement or finishes. Returns false if it does neither in time. */
+  async #changes(maxMs: number): Promise<boolean> {
+    const hasChanged = await new Promise<boolean>((resolve) => {
+      const timer = setRealTimeout(() => resolve(false), maxMs);
       this.#onChange = () => {
         clearRealTimeout(timer);
-        resolve();
+        resolve(true);
       };
     });
-  }
-
-  async #exchange(request: Request): Promise<Answer> {
-    const old = this.#connection;
-    if (old?.isOpen === false && (!old.isInTransaction || BEGINS.test(request.text))) {
-      this.#disconnect();
-    }
-    if (this.#connection === undefined) this.#node = this.#runtime.bestNode();
-    const exchange: Exchange = {
-      client: this.name,
-      node: this.#node,
-      request,
-      answer: undefined,
-      isLast: false,
-    };
-    this.#history.push({ kind: 'sent', exchange });
-    const answer = await this.#ask(request);
-    const { isOpen = false, isInTransaction = false } = this.#connection ?? {};
-    exchange.answer = answer;
-    exchange.isLast = !isOpen || !isInTransaction;
-    this.#history.push({ kind: 'answered', exchange });
-    const isBetween = !isInTransaction || (!isOpen && ENDS.test(request.text));
-    const isPartitioned = isTransientError(answer.error) && !this.#runtime.canServe(this.#node);
-    if (isBetween && (!isOpen || isPartitioned)) this.#disconnect();
-    return answer;
-  }
-
-  async #ask(request: Request): Promise<Answer> {
-    try {
-      this.#connection ??= await Connection.open(this.#runtime, this.#node);
-      return await this.#connection.ask(request);
-    } catch (error) {
-      return { results: [], error: error as Error };
-    }
-  }
-
-  #disconnect(): void {
-    this.#connection?.close(() => new Error('the client function has already finished'));
-    this.#connection = undefined;
+    // Statements that the client issues together must all be waiting before the plan continues.
+    await yieldToEventLoop();
+    return hasChanged;
   }
 }

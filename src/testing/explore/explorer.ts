@@ -1,19 +1,19 @@
 /** Runs a scenario with the plan of each seed and checks each run. The first failing run is shrunk and reported. */
 import { EPOCH_UNIX_MS } from '../../base/timestamp.ts';
-import { clientOver } from '../client.ts';
-import { MemoryCluster } from '../cluster.ts';
+import { ClusterPool } from '../cluster.ts';
 import { Connection } from '../connection.ts';
 import { realMs } from '../real-time.ts';
 import { ClusterRuntime, emptyImage } from '../cluster-runtime.ts';
 import type { ExploreResult, Scenario } from '../types.ts';
 import { ExploreError } from './explore-error.ts';
 import type { HistoryEvent } from './history.ts';
-import { isTransientError, transactionsOf } from './history.ts';
+import { isCausedByTransientError, transactionsOf } from './history.ts';
 import type { Plan, Step } from './plan.ts';
 import { PlanGenerator, randomOf } from './plan.ts';
 import { Replayer } from './replayer.ts';
 import type { Start } from './run.ts';
 import { Run } from './run.ts';
+import { scenarioPool } from './scenario-pool.ts';
 import { shrink } from './shrink.ts';
 import { errorText, formatTrace } from './trace.ts';
 
@@ -139,9 +139,11 @@ class Explorer {
 
   async #checkInvariant(run: Run, connection: Connection): Promise<Finding | undefined> {
     const outcomes = Object.fromEntries(run.actors.map(({ name, outcome }) => [name, outcome]));
+    const db = scenarioPool(async (isShared) =>
+      isShared ? connection : Connection.open(run.room, 1),
+    );
     try {
-      if ((await this.#scenario.invariant?.(clientOver(connection), outcomes)) !== false)
-        return undefined;
+      if ((await this.#scenario.invariant?.(db, outcomes)) !== false) return undefined;
       return { kind: 'invariant', what: 'the invariant does not hold.' };
     } catch (cause) {
       if (run.room.failure !== undefined) throw run.room.failure;
@@ -151,7 +153,7 @@ class Explorer {
 }
 
 async function startOf(scenario: Scenario, nodes: number): Promise<Start> {
-  const cluster = new MemoryCluster({
+  const cluster = new ClusterPool({
     image: emptyImage(nodes),
     pace: 'virtual',
     random: randomOf(0, 3),
@@ -159,7 +161,7 @@ async function startOf(scenario: Scenario, nodes: number): Promise<Start> {
     realMs: realMs(),
   });
   try {
-    await scenario.setup?.(cluster);
+    await scenario.setup?.(await cluster.publish(undefined));
     const room = await cluster.start();
     return { image: await room.image(), wallMs: Math.ceil(room.timeline.wallMs / 1000) * 1000 };
   } finally {
@@ -174,11 +176,6 @@ function thrownIn(history: readonly HistoryEvent[]): Finding | undefined {
     return { kind: 'client', what: `${client} throws ${errorText(cause)}`, cause };
   }
   return undefined;
-}
-
-/** Also checks `cause`, because applications often wrap database errors in their own. */
-function isCausedByTransientError(error: unknown): boolean {
-  return isTransientError(error) || (error instanceof Error && isTransientError(error.cause));
 }
 
 function isAlike(a: Finding, b: Finding): boolean {

@@ -5,6 +5,8 @@ import type { Fault } from './plan.ts';
 
 export interface Exchange {
   readonly client: string;
+  /** Numbers the client's sessions. The shared session is 0. */
+  readonly session: number;
   readonly node: number;
   readonly request: Request;
   /** Undefined until the answer arrives. */
@@ -26,6 +28,13 @@ export interface Transaction {
   readonly end: number;
 }
 
+interface WrappedError {
+  readonly cause?: unknown;
+  readonly meta?: { readonly driverAdapterError?: unknown };
+  readonly originalCode?: string;
+}
+
+const CAUSES_MAX = 10;
 /** SQLSTATEs caused by faults or concurrency: connection errors, transaction rollbacks and unavailable nodes. */
 const TRANSIENT_ERRORS = /^(08|40|57P|58000)/;
 /** The transient errors after which the transaction has certainly not committed. */
@@ -36,17 +45,34 @@ export function isTransientError(error: unknown): error is DatabaseError {
   return error instanceof DatabaseError && TRANSIENT_ERRORS.test(error.code);
 }
 
+/** Identifies an exchange's session among those of all clients. */
+export function sessionKeyOf({ client, session }: Exchange): string {
+  return `${session} ${client}`;
+}
+
+/**
+ * Returns true if `error` is a transient error or wraps one. Applications and Drizzle put the original in `cause`.
+ * Prisma keeps only its SQLSTATE, as `meta.driverAdapterError.cause.originalCode`.
+ */
+export function isCausedByTransientError(error: unknown, depth = 0): boolean {
+  if (typeof error !== 'object' || error === null || depth > CAUSES_MAX) return false;
+  const { cause, meta, originalCode } = error as WrappedError;
+  if (isTransientError(error) || TRANSIENT_ERRORS.test(originalCode ?? '')) return true;
+  return isCausedByTransientError(cause ?? meta?.driverAdapterError, depth + 1);
+}
+
 export function transactionsOf(history: readonly HistoryEvent[]): Transaction[] {
   const open = new Map<string, { readonly exchanges: Exchange[]; readonly begin: number }>();
   const transactions: Transaction[] = [];
   for (const [at, happening] of history.entries()) {
     if (happening.kind !== 'sent' && happening.kind !== 'answered') continue;
     const { exchange } = happening;
-    const begun = open.get(exchange.client) ?? { exchanges: [], begin: at };
-    open.set(exchange.client, begun);
+    const key = sessionKeyOf(exchange);
+    const begun = open.get(key) ?? { exchanges: [], begin: at };
+    open.set(key, begun);
     if (happening.kind === 'sent') begun.exchanges.push(exchange);
     else if (exchange.isLast) {
-      open.delete(exchange.client);
+      open.delete(key);
       const { error, results = [] } = exchange.answer ?? {};
       if (isTransientError(error) && !CERTAINLY_ABORTED.includes(error.code)) {
         if (mayCommit(begun.exchanges)) transactions.push({ ...begun, end: Infinity });

@@ -6,10 +6,9 @@
 import type { Answer } from '../connection.ts';
 import { Connection } from '../connection.ts';
 import { DatabaseError } from '../database-error.ts';
-import { query } from '../client.ts';
 import { ClusterRuntime } from '../cluster-runtime.ts';
 import type { Transaction } from './history.ts';
-import { isTransientError } from './history.ts';
+import { isTransientError, sessionKeyOf } from './history.ts';
 import { randomOf } from './plan.ts';
 import type { Start } from './run.ts';
 import { findSerialOrder } from './serial-order.ts';
@@ -58,7 +57,11 @@ export class Replayer {
 
   /** Creates a replayer. `connection` must lead to a cluster that has the tables of `start`. */
   static async of(start: Start, connection: Connection): Promise<Replayer> {
-    return new Replayer(start, (await query<Column>(connection, COLUMNS)).rows);
+    const rows = await query(connection, COLUMNS);
+    return new Replayer(
+      start,
+      rows.map(([name, written, id, initial]) => ({ name, written, id, initial }) as Column),
+    );
   }
 
   private constructor(start: Start, columns: readonly Column[]) {
@@ -112,7 +115,7 @@ export class Replayer {
 
   async #replayOnce(order: readonly Transaction[], tables: readonly string[]): Promise<Replayed> {
     const requests = order.map(({ exchanges }) =>
-      exchanges.map(({ client, request }) => [client, request]),
+      exchanges.map((exchange) => [sessionKeyOf(exchange), exchange.request]),
     );
     const key = JSON.stringify([requests, tables]);
     const replayed = this.#cache.get(key) ?? (await this.#replay(order, tables, false));
@@ -141,10 +144,11 @@ export class Replayer {
       const answers: string[][] = [];
       for (const { exchanges } of order) {
         const texts: string[] = [];
-        for (const { client, request } of exchanges) {
-          const session = sessions.get(client) ?? (await openWithLockTimeout(room));
-          sessions.set(client, session);
-          texts.push(this.#textOf(await session.ask(request)));
+        for (const exchange of exchanges) {
+          const key = sessionKeyOf(exchange);
+          const session = sessions.get(key) ?? (await openWithLockTimeout(room));
+          sessions.set(key, session);
+          texts.push(this.#textOf(await session.ask(exchange.request)));
         }
         answers.push(texts);
       }
@@ -172,6 +176,12 @@ export class Replayer {
     });
     return JSON.stringify([said, error instanceof DatabaseError ? error.code : error?.message]);
   }
+}
+
+async function query(connection: Connection, text: string): Promise<(string | null)[][]> {
+  const { results, error } = await connection.ask({ text, values: [] });
+  if (error !== undefined) throw error;
+  return results.at(-1)?.rows ?? [];
 }
 
 /**

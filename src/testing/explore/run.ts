@@ -104,8 +104,7 @@ export class Run {
   }
 
   #send(actor: Actor, waitMs: number): Promise<void> {
-    actor.send();
-    return this.#pass(waitMs, () => !actor.isBusy);
+    return this.#pass(waitMs, actor.send());
   }
 
   /** Applies a fault and records it. Faults that would change nothing, which occur in shrunk plans, are skipped. */
@@ -140,6 +139,8 @@ export class Run {
         await this.#send(actor, ANSWER_WAIT_MS);
         continue;
       }
+      for (const each of this.actors) await each.thinkWhileBlocked();
+      if (this.actors.some(({ isReady }) => isReady)) continue;
       const before = this.history.length;
       const isAnswered = (): boolean => this.history.length > before;
       for (const ms of SILENCES_MS) if (!isAnswered()) await this.#pass(ms, isAnswered);

@@ -5,7 +5,7 @@
 import type { Answer, Request, TextResult } from '../connection.ts';
 import { DatabaseError } from '../database-error.ts';
 import type { WireValue } from '../parameters.ts';
-import type { HistoryEvent } from './history.ts';
+import type { Exchange, HistoryEvent } from './history.ts';
 import type { Fault } from './plan.ts';
 
 const ROWS_MAX = 3;
@@ -15,12 +15,13 @@ const LINES_MAX = 200;
 export function formatTrace(history: readonly HistoryEvent[]): string[] {
   const told = history.slice(0, history.findLastIndex((each) => !isRemedy(each)) + 1);
   const hasFaults = told.some(({ kind }) => kind === 'crash' || kind === 'partition');
+  const nameOf = sessionNamer();
   const lines = told.flatMap((happening, at): [who: string, what: string][] => {
     if (happening.kind === 'threw')
       return [[happening.client, `throws ${errorText(happening.error)}`]];
     if (!('exchange' in happening)) return [['', `-- ${faultText(happening)}`]];
     const { exchange } = happening;
-    const who = hasFaults ? `${exchange.client} at node ${exchange.node}` : exchange.client;
+    const who = hasFaults ? `${nameOf(exchange)} at node ${exchange.node}` : nameOf(exchange);
     const isSent = happening.kind === 'sent';
     const beside = told[isSent ? at + 1 : at - 1];
     const isAtOnce = beside !== undefined && 'exchange' in beside && beside.exchange === exchange;
@@ -36,6 +37,17 @@ export function formatTrace(history: readonly HistoryEvent[]): string[] {
   return lines.length > LINES_MAX
     ? [...numbered, `     and ${lines.length - LINES_MAX} more`]
     : numbered;
+}
+
+/** Returns a function that names a client's sessions in order of appearance: `alice`, `alice/2` and so on. */
+function sessionNamer(): (exchange: Exchange) => string {
+  const seen = new Map<string, number[]>();
+  return ({ client, session }) => {
+    const sessions = seen.get(client) ?? [];
+    seen.set(client, sessions);
+    if (!sessions.includes(session)) sessions.push(session);
+    return sessions[0] === session ? client : `${client}/${sessions.indexOf(session) + 1}`;
+  };
 }
 
 export function errorText(error: unknown): string {

@@ -299,7 +299,7 @@ it('rejects invalid options, and calls on a closed cluster', async () => {
       'invalid duration',
     ]),
     [() => db.advance('9999 weeks'), 'cannot advance beyond the year 2093'],
-    [() => db.query({ text: 'SELECT 1' } as never), 'must be a string'],
+    [() => db.query({ sql: 'SELECT 1' } as never), 'must be a string'],
     [() => db.query('SELECT $1', 1 as never), 'must be an array'],
     [() => db.query('SELECT $1', [() => 1]), 'a function cannot be a statement parameter'],
   ];

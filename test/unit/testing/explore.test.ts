@@ -9,6 +9,7 @@ import type {
   ExploreOptions,
   Queryable,
   Scenario,
+  TestPool,
   Transactional,
 } from '../../../src/testing/index.ts';
 import { ExploreError, explore } from '../../../src/testing/index.ts';
@@ -65,6 +66,26 @@ it('reports a client that throws, and one that never finishes', async () => {
   expect(thrown).toMatchObject({ kind: 'client', cause: { code: '23505' } });
   const stuck = await found({ clients: { a: (db) => db.query('SELECT pg_sleep(1e6)') } }, CALM);
   expect(stuck.kind).toBe('stuck');
+});
+
+it('interleaves the sessions of one client, reproducibly', async () => {
+  const inSession = async (db: TestPool): Promise<void> => {
+    const session = await db.connect();
+    await copy(1, 1)(session).finally(() => session.release());
+  };
+  const scenario: Scenario = {
+    setup,
+    clients: { a: (db) => Promise.all([inSession(db), inSession(db)]) },
+    invariant: async (db) => (await db.query('SELECT FROM counters WHERE n = 2')).rowCount === 1,
+  };
+  const error = await found(scenario, CALM);
+  expect(linesOf(error).map((line) => line.trim().split(/ +/, 3).join(' '))).toEqual([
+    '1. a SELECT',
+    '2. a/2 SELECT',
+    '3. a UPDATE',
+    '4. a/2 UPDATE',
+  ]);
+  expect((await found(scenario, { ...CALM, seeds: [error.seed] })).message).toBe(error.message);
 });
 
 describe('strict serializability', () => {
