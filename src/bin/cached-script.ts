@@ -1,8 +1,9 @@
 /**
  * Runs one of the bundled scripts (build-scripts.mjs) with V8's code cache from an earlier run (warm-up.ts). The cached
  * bytecode is used only if it is intact and matches both the source and the Node.js version. Otherwise the script is
- * compiled normally. Running a script never writes the cache.
+ * compiled normally. The package has no install script, so the first start with each Node.js version creates the cache.
  */
+import type * as Processes from 'node:child_process';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
@@ -34,6 +35,7 @@ type Modules = Readonly<Record<string, unknown>>;
  * The checksum is padded to eight bytes, because V8 copies bytecode that is not aligned.
  */
 const CHECKSUM_BYTES = 8;
+const WARM_UP_MAX_MS = 30_000;
 const HEAP_FLAG = /--max[-_](old|semi)[-_]space[-_]size=\d+/g;
 
 /**
@@ -64,7 +66,10 @@ export function runScript(file: string, modules: Modules = {}): LoadedScript {
       const bytecode = withoutHeapFlags(require, () => script.createCachedData());
       const checksum = Buffer.alloc(CHECKSUM_BYTES);
       checksum.writeUInt32LE(checksumOf(bytecode));
-      fs.writeFileSync(cacheFileOf(file), Buffer.concat([checksum, bytecode]));
+      // Parallel test workers may all write the cache at once.
+      const temporary = `${file}.${process.pid}.cache`;
+      fs.writeFileSync(temporary, Buffer.concat([checksum, bytecode]));
+      fs.renameSync(temporary, cacheFileOf(file));
     },
   };
 }
@@ -74,7 +79,10 @@ export function runScript(file: string, modules: Modules = {}): LoadedScript {
  * that it uses the sandbox's `Error` and `Date` classes.
  */
 export function exportsOfScript(file: string): unknown {
-  if (vm.runInThisContext('Object') === Object) return runScript(file).exports;
+  if (vm.runInThisContext('Object') === Object) {
+    ensureCache(file);
+    return runScript(file).exports;
+  }
   // oxlint-disable-next-line no-eval -- only so is it the sandbox's
   const body = globalThis.eval(
     `${fs.readFileSync(file, 'latin1')}//# sourceURL=${pathToFileURL(file).href}`,
@@ -82,6 +90,28 @@ export function exportsOfScript(file: string): unknown {
   const exports = {};
   body(exports, createRequire(file), file, path.dirname(file));
   return exports;
+}
+
+/**
+ * Creates the missing cache of a bundled script, if its directory is writable. This runs in a child process, so that
+ * the warm-up leaves nothing behind in this one. A failure only makes the start slower.
+ */
+export function ensureCache(file: string): void {
+  if (fs.existsSync(cacheFileOf(file))) return;
+  try {
+    fs.accessSync(path.dirname(file), fs.constants.W_OK);
+    const { spawnSync } = createRequire(file)('node:child_process') as typeof Processes;
+    const warmUp = pathToFileURL(path.join(file, '../../bin/warm-up.js'));
+    const program = `await (await import(${JSON.stringify(warmUp)})).makeCache(${JSON.stringify(file)});`;
+    spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
+      stdio: 'ignore',
+      timeout: WARM_UP_MAX_MS,
+      // Debuggers, loaders and coverage tools are meant for the parent.
+      env: { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
+    });
+  } catch {
+    // The directory is read-only, or child processes are not permitted.
+  }
 }
 
 export function cacheFileOf(file: string): string {

@@ -2,8 +2,9 @@
 // plain JavaScript because it runs before the compiler is installed. `npm start`, `npm test`, `npm run bench` and other
 // scripts run it first.
 //
-// npm also runs it with `--compile` after installing dependencies and before packing. Where this package has been
-// installed, npm runs it with `--cache`, because cached bytecode is valid for only one version of Node.js.
+// npm also runs it with `--compile` after installing a clone's dependencies and before packing. The hooks for that are
+// `preprepare` and `prepack`, because npm warns every user of a package that has a `prepare` script. `--cache` only
+// writes the bytecode caches, for an installation in which the program itself cannot write.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

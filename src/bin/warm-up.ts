@@ -1,5 +1,5 @@
 /**
- * Creates the V8 bytecode caches for the bundled scripts (`cached-script.ts`) when the package is built or installed.
+ * Creates the V8 bytecode caches for the bundled scripts (`cached-script.ts`) when the package is built or first used.
  * V8 compiles a function on its first call, so each script first runs some common statements on an in-memory cluster.
  */
 import fs from 'node:fs';
@@ -29,11 +29,14 @@ const STATEMENTS: readonly (readonly [text: string, ...parameters: unknown[]])[]
 export async function makeCaches(): Promise<void> {
   for (const name of SCRIPTS) {
     const file = path.join(packageRoot(), name);
-    if (fs.existsSync(cacheFileOf(file))) continue;
-    const script = runScript(file, { 'quorate:errors': errors });
-    await warmUp(script.exports as typeof Testing);
-    script.saveCache();
+    if (!fs.existsSync(cacheFileOf(file))) await makeCache(file);
   }
+}
+
+export async function makeCache(file: string): Promise<void> {
+  const script = runScript(file, { 'quorate:errors': errors });
+  await warmUp(script.exports as typeof Testing);
+  script.saveCache();
 }
 
 async function warmUp({ createCluster }: typeof Testing): Promise<void> {

@@ -44,8 +44,9 @@ export async function buildScripts(dist, pageModuleIds) {
     [at('src/app/host/process/node-process.js')]: `
       import { fileURLToPath } from 'node:url';
       import * as errors from '../../../base/errors.js';
-      import { runScript } from '../../../bin/cached-script.js';
+      import { ensureCache, runScript } from '../../../bin/cached-script.js';
       const file = fileURLToPath(new URL('node.cjs', import.meta.url));
+      ensureCache(file);
       export const { runNode } = runScript(file, { '${SHARED_ERRORS}': errors }).exports;`,
   };
 }

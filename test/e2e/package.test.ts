@@ -14,6 +14,7 @@ import { ROOT } from '../support/project-root.ts';
 
 interface Manifest {
   readonly version: string;
+  readonly scripts: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
 }
 
@@ -55,7 +56,6 @@ beforeAll(() => {
     fs.symlinkSync(path.join(ROOT, 'node_modules', name), link);
   }
   fs.renameSync(path.join(dir, 'package'), path.join(dir, PACKAGE));
-  execFileSync('npm', ['run', '--silent', 'postinstall'], { cwd: path.join(dir, PACKAGE) });
 });
 
 afterAll(() => fs.rmSync(dir, { recursive: true, force: true }));
@@ -66,14 +66,18 @@ it('has the compiled program, and neither tests nor sources', () => {
   const page = 'dist/src/app/console/page/';
   const data = /^dist\/(src|sql)\/.*\/data\/[a-z-]+\.json$/;
   const others = files.filter(
-    (file) => !compiled.test(file) && !data.test(file) && !file.startsWith(page),
+    (file) =>
+      !compiled.test(file) &&
+      !data.test(file) &&
+      !file.startsWith(page) &&
+      !/^(docs|examples)\//.test(file),
   );
   expect(others.sort()).toEqual([
+    'CONTRIBUTING.md',
     'LICENSE',
     'README.md',
+    'bench/README.md',
     'dist/NOTICES.txt',
-    'docs/deploy/alerts.yml',
-    'docs/deploy/grafana.json',
     'package.json',
     'src/bin/setup.mjs',
   ]);
@@ -89,6 +93,32 @@ it('has the compiled program, and neither tests nor sources', () => {
     expect(files).toContain(page + name);
   }
   expect(files.filter((file) => /^dist\/bench\/(micro|inprocess)/.test(file))).toEqual([]);
+});
+
+it('contains the target of every relative link and image in its pages, and the deployment files', () => {
+  const missing = files
+    .filter((file) => file.endsWith('.md'))
+    .flatMap((file) => {
+      const text = fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
+      const prose = text.replace(/```[\s\S]*?```/g, '');
+      const links = prose.matchAll(
+        /(?:\]\(|^\[[^\]]+\]: |\b(?:src|srcset|href)=")(?![a-z]+:)([^)#"\s]+)/gm,
+      );
+      return Array.from(links, ([, target = '']) => path.join(path.dirname(file), target))
+        .filter((target) => !fs.existsSync(path.join(dir, PACKAGE, target)))
+        .map((target) => `${file}: ${target}`);
+    });
+  expect(missing).toEqual([]);
+  for (const name of fs.readdirSync(path.join(ROOT, 'docs/deploy'))) {
+    expect(files).toContain(`docs/deploy/${name}`);
+  }
+});
+
+it('has no script that npm runs, or warns about, at installation', () => {
+  const hooks = Object.keys(manifest.scripts).filter((name) =>
+    /^((pre|post)?install|prepare)$/.test(name),
+  );
+  expect(hooks).toEqual([]);
 });
 
 it('loads every module using only its declared dependencies', () => {
@@ -135,7 +165,14 @@ it('exports the same coordination client to import and require, without pg', () 
   expect(said).toBe('CoordError,campaign,lease,observeLeader,transaction,watch,withLock\n');
 });
 
-it('starts from the bytecode cached at installation, for any heap size', () => {
+it('starts from the bytecode that its first use or its script has cached, for any heap size', () => {
+  runModule("import 'quorate/testing'");
+  expect(
+    fs
+      .readdirSync(path.join(dir, PACKAGE, 'dist/src/testing'))
+      .filter((name) => name.endsWith('.cache')),
+  ).toHaveLength(1);
+  execFileSync('npm', ['run', '--silent', 'cache'], { cwd: path.join(dir, PACKAGE) });
   const script = `
     import { runScript } from 'quorate/dist/src/bin/cached-script.js';
     import * as errors from 'quorate/dist/src/base/errors.js';
@@ -152,19 +189,25 @@ it.each([
   ['user.mts', ts.ModuleKind.NodeNext, ts.ModuleResolutionKind.NodeNext],
   ['user.cts', ts.ModuleKind.Node16, ts.ModuleResolutionKind.Node16],
   ['user.ts', ts.ModuleKind.ESNext, ts.ModuleResolutionKind.Bundler],
-])('has self-contained type declarations for %s', (name, module, moduleResolution) => {
+])('has type declarations for %s', (name, module, moduleResolution) => {
   const file = path.join(dir, name);
   const text = `
     import { createCluster } from 'quorate/testing';
     import { lease, type Pool } from 'quorate/coord';
-    declare global { interface AbortSignal {} } // From the types of Node.js or the DOM.
+    import type { Pool as PgPool } from 'pg';
+    export const right: Promise<PgPool & Pool> = createCluster();
     export const wrong = createCluster({ nodes: 'three' });
     export const alsoWrong = async (pool: Pool): Promise<string> => (await lease(pool)).id;`;
   fs.writeFileSync(file, text);
   const lib = ['lib.es2022.d.ts'];
   const options = { module, moduleResolution, target: ts.ScriptTarget.ES2022, lib, types: [] };
-  const program = ts.createProgram([file], { ...options, strict: true, skipDefaultLibCheck: true });
-  expect(ts.getPreEmitDiagnostics(program).map(({ messageText }) => messageText)).toEqual([
+  const program = ts.createProgram([file], { ...options, strict: true });
+  // Checking the declarations of Node.js and of other packages would take many seconds.
+  const own = program
+    .getSourceFiles()
+    .filter(({ fileName }) => fileName.startsWith(fs.realpathSync(dir)));
+  const errors = own.flatMap((each) => program.getSemanticDiagnostics(each));
+  expect(errors.map(({ messageText }) => messageText)).toEqual([
     "Type 'string' is not assignable to type 'number'.",
     "Type 'bigint' is not assignable to type 'string'.",
   ]);
