@@ -56,7 +56,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-it.concurrent.for(fs.readdirSync('examples').filter((name) => !name.endsWith('.test.mjs')))(
+it.concurrent.for(fs.readdirSync('examples').filter((name) => /(?<!\.test)\.mjs$/.test(name)))(
   '%s',
   async (name, { onTestFinished }) => {
     const cluster = await createCluster();

@@ -35,7 +35,36 @@ export async function installNodePackages(folder = ''): Promise<void> {
     (file) => fs.statSync(path.join(FOLDER, folder, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
   );
   if (must(wanted) <= must(installed)) return;
-  await run('npm', ['ci', ...NPM_FLAGS], { cwd: path.join(FOLDER, folder) });
+  const cwd = path.join(FOLDER, folder);
+  // npm prefers this file to package-lock.json.
+  const shrinkwrap = path.join(cwd, 'npm-shrinkwrap.json');
+  fs.writeFileSync(shrinkwrap, await lockWithAddresses(cwd));
+  try {
+    await run('npm', ['ci', ...NPM_FLAGS], { cwd });
+  } finally {
+    fs.rmSync(shrinkwrap);
+  }
+}
+
+/**
+ * Returns a folder's lock file with the address of each archive in the configured registry. Without addresses, npm
+ * downloads and parses the list of all versions of each package, which costs more than the rest of the installation.
+ */
+async function lockWithAddresses(cwd: string): Promise<string> {
+  const { stdout } = await run('npm', ['config', 'get', 'registry'], { cwd });
+  const registry = stdout.trim().replace(/\/$/u, '');
+  const lock = JSON.parse(fs.readFileSync(path.join(cwd, 'package-lock.json'), 'utf8')) as {
+    packages: Record<
+      string,
+      { name?: string; version: string; integrity?: string; resolved?: string }
+    >;
+  };
+  for (const [folder, entry] of Object.entries(lock.packages)) {
+    if (entry.integrity === undefined) continue;
+    const name = entry.name ?? must(folder.split('node_modules/').at(-1));
+    entry.resolved ??= `${registry}/${name}/-/${path.basename(name)}-${entry.version}.tgz`;
+  }
+  return JSON.stringify(lock);
 }
 
 /** The directory of `npm-prefix` and conda-forge packages. */

@@ -1,0 +1,43 @@
+// Kysely with node:test: migrate once, and give each test its own fork.
+import assert from 'node:assert/strict';
+import { after, afterEach, before, beforeEach, test } from 'node:test';
+import { Kysely, Migrator, PostgresDialect } from 'kysely';
+import { type Cluster, createCluster } from 'quorate/testing';
+import { type Database, provider } from './schema.js';
+
+let cluster: Cluster;
+let fork: Cluster;
+let db: Kysely<Database>;
+
+before(async () => {
+  cluster = await createCluster();
+  const migrating = new Kysely({ dialect: new PostgresDialect({ pool: cluster }) });
+  const { error } = await new Migrator({ db: migrating, provider }).migrateToLatest();
+  if (error !== undefined) throw error;
+});
+beforeEach(async () => {
+  fork = await cluster.fork();
+  db = new Kysely({ dialect: new PostgresDialect({ pool: fork }) });
+});
+afterEach(() => fork.close());
+after(() => cluster.close());
+
+test('concurrent deposits add up', async () => {
+  await db.insertInto('accounts').values({ name: 'alice', balance: 0 }).execute();
+  const deposit = (amount: number) =>
+    db.transaction().execute((tx) =>
+      tx
+        .updateTable('accounts')
+        .set((eb) => ({ balance: eb('balance', '+', amount) }))
+        .where('name', '=', 'alice')
+        .execute(),
+    );
+  await Promise.all([deposit(10), deposit(20)]);
+  assert.deepEqual(await db.selectFrom('accounts').selectAll().execute(), [
+    { name: 'alice', balance: 30 },
+  ]);
+});
+
+test('each test starts with the migrated, empty database', async () => {
+  assert.deepEqual(await db.selectFrom('accounts').selectAll().execute(), []);
+});

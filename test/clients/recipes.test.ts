@@ -1,0 +1,108 @@
+/**
+ * Runs the recipes in examples/recipes as a user would: in a project of their own, with the built library and pinned
+ * versions of the ORMs.
+ */
+import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import process from 'node:process';
+import { transformSync } from 'rolldown/utils';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { ROOT } from '../support/project-root.ts';
+import { FOLDER, installNodePackages } from './run/packages.ts';
+
+const INSTALL_MS = 300_000;
+const ORMS = ['drizzle', 'kysely', 'prisma'];
+const ENVIRONMENT = {
+  ...process.env,
+  NO_COLOR: '1',
+  PATH: [path.join(ROOT, 'node_modules/.bin'), process.env['PATH']].join(path.delimiter),
+  // Prisma must neither report its use nor download its migration engine, which `generate` does not need.
+  CHECKPOINT_DISABLE: '1',
+  PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+};
+
+let project = '';
+
+/** Runs Node.js in the project, and returns its output. A driver that ignores the pool finds no server. */
+function node(...args: string[]): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const env = { ...ENVIRONMENT, PGHOST: project };
+    execFile(process.execPath, args, { cwd: project, env }, (error, stdout) => {
+      if (error === null) resolve(stdout);
+      else reject(new Error(error.message + stdout));
+    });
+  });
+}
+
+beforeAll(async () => {
+  await installNodePackages('recipes');
+  project = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-recipes-'));
+  const copy = (from: string, to: string): void =>
+    fs.cpSync(path.join(ROOT, from), path.join(project, to), { recursive: true });
+  const link = (modules: string, name: string): void =>
+    fs.symlinkSync(path.join(modules, name), path.join(project, 'node_modules', name));
+  copy('examples/recipes', '.');
+  for (const file of ['package.json', 'orms.test.mjs']) copy(`test/clients/recipes/${file}`, file);
+  for (const file of ['package.json', 'dist/src/testing'])
+    copy(file, `node_modules/quorate/${file}`);
+  const modules = path.join(FOLDER, 'recipes/node_modules');
+  for (const name of fs.readdirSync(modules)) if (!name.startsWith('.')) link(modules, name);
+  link(path.join(ROOT, 'node_modules'), 'vitest');
+  await node('node_modules/prisma/build/index.js', 'generate');
+}, INSTALL_MS);
+
+afterAll(() => fs.rmSync(project, { recursive: true, force: true }));
+
+it('the recipes have no type errors in strict mode', async () => {
+  const compilerOptions = { strict: true, skipLibCheck: true, module: 'nodenext', lib: ['es2023'] };
+  fs.writeFileSync(path.join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+  // The linter's native TypeScript compiler needs a fifth of the time of `tsc`.
+  const oxlint = path.join(ROOT, 'node_modules/oxlint/bin/oxlint');
+  const output = await node(
+    oxlint,
+    '--type-aware',
+    '--type-check',
+    '--allow=all',
+    '--format=default',
+    ...ORMS,
+  );
+  expect(output).toContain('Found 0 warnings and 0 errors');
+});
+
+it(
+  'the vitest recipes pass, and the ORMs work in forks and in explore',
+  async () => {
+    const files = [...ORMS.map((orm) => `${orm}/vitest.test.ts`), 'orms.test.mjs'];
+    const output = await node(
+      'node_modules/vitest/vitest.mjs',
+      'run',
+      '--no-isolate',
+      '--maxWorkers=1',
+      '--testTimeout=60000',
+      '--hookTimeout=60000',
+      ...files,
+    );
+    expect(output).toContain('Test Files  4 passed (4)');
+  },
+  INSTALL_MS,
+);
+
+it.each(ORMS)('the node:test recipe for %s passes', async (orm) => {
+  // Node.js 20 cannot run TypeScript, and removing the types here is much cheaper than a loader.
+  const folder = path.join(project, orm);
+  for (const name of fs.readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.ts')) continue;
+    const { code } = transformSync(name, fs.readFileSync(path.join(folder, name), 'utf8'));
+    fs.writeFileSync(path.join(folder, name.replace(/ts$/, 'js')), code);
+  }
+  const output = await node('--test-reporter=tap', `${orm}/node.test.js`);
+  expect(output).toMatch(/^# pass 2\n# fail 0$/m);
+});
+
+it('the manual quotes a recipe exactly', () => {
+  const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), 'utf8');
+  const [, quoted] = /```ts\n([^]+?)```/.exec(read('docs/guide/testing-your-app.md')) ?? [];
+  expect(read('examples/recipes/drizzle/vitest.test.ts')).toContain(quoted);
+});
