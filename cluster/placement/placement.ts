@@ -15,6 +15,7 @@ import type {
 } from '../../src/base/kv/cluster-admin.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { LiveSize, SpanMeasure } from '../../src/base/kv/span-measure.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { autoSplitMarkerKey, clearAutoSplitMarker } from '../gateway/routing/range-ids.ts';
 import type { RangeChanges } from '../membership/range-changes.ts';
@@ -142,6 +143,17 @@ export class Placement implements ClusterAdmin {
 
   explain(): readonly ReplicaReport[] {
     return this.#overview.explain();
+  }
+
+  measure(spans: readonly Span[]): Promise<readonly SpanMeasure[]> {
+    return this.#sizes.measure(spans);
+  }
+
+  liveSizes(
+    spans: readonly Span[],
+    signal: AbortSignal,
+  ): Promise<readonly (LiveSize | undefined)[]> {
+    return this.#sizes.liveSizes(spans, signal);
   }
 
   sizeOf(span: Span): Promise<number> {

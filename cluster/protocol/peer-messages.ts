@@ -35,6 +35,8 @@ import type {
   DistanceReport,
   LeaderTransfer,
   LocatedReplica,
+  MeasuredPart,
+  MeasureRequest,
   ReplicaReport,
   ReportRequest,
   SpaceReport,
@@ -345,6 +347,13 @@ export const MESSAGES = {
     timeoutMs: 2000,
     route: 'node to leader',
     purpose: 'Estimate the size of a span.',
+  }),
+  placementMeasure: call<MeasureRequest, readonly MeasuredPart[]>({
+    name: 'placement.measure',
+    since: 4,
+    timeoutMs: 3000,
+    route: 'node to leader',
+    purpose: 'Count or estimate the live rows of spans, and their size.',
   }),
 
   /* ---------- disk space ---------- */

@@ -165,6 +165,8 @@ export class MvccStore implements Mvcc {
   #frozen: Memtable | undefined;
   /** True once the frozen memtable and its range-local state are completely in the engine. */
   #isFrozenFlushed = true;
+  /** True if the engine's write buffer may hold heads, which its size estimates miss. */
+  #hasBufferedHeads = true;
   #freezeCount = 0;
   #isCheckpointing = false;
   /** True if the store is about to close, so that checkpoints run without pauses. */
@@ -501,6 +503,7 @@ export class MvccStore implements Mvcc {
         for (const key of unstaged) last.push({ key, value: undefined });
         await this.#engine.batch(last, RELIED_ON);
         this.#isFrozenFlushed = true;
+        this.#hasBufferedHeads ||= table.size > 0;
       });
     } finally {
       this.#isCheckpointing = false;
@@ -531,7 +534,7 @@ export class MvccStore implements Mvcc {
     return new SpanInstallation(
       {
         engine: this.#engine,
-        exclusive: (step) => this.#exclusive(step),
+        exclusive: (step) => this.#exclusive(step).finally(() => (this.#hasBufferedHeads = true)),
         newWriter: () => this.#newWriter(),
         raiseFloor: (ts) => {
           this.#installedTs = maxTimestamp(this.#installedTs, ts);
@@ -603,6 +606,7 @@ export class MvccStore implements Mvcc {
   }
 
   async flushEngine(): Promise<void> {
+    this.#hasBufferedHeads = false;
     await this.#engine.loose.compact?.(KEY_MAX, KEY_MAX);
   }
 
@@ -642,14 +646,24 @@ export class MvccStore implements Mvcc {
   async sizeOf(span: Span): Promise<number> {
     const heads = headSpan(span);
     const history = historySpan(span);
-    const unflushed = this.#isFrozenFlushed ? 0 : (this.#frozen?.bytesIn(span) ?? 0);
-    const inMemory = this.#active.bytesIn(span) + unflushed;
+    const inMemory = this.#unflushedBytesIn(span);
     if (this.#isEngineEmpty) return inMemory;
     const headBytes =
       (await this.#engine.approximateSize(heads.start, heads.end)) ||
       (await this.#smallSize(heads));
     const historyBytes = await this.#engine.approximateSize(history.start, history.end);
     return inMemory + headBytes + historyBytes;
+  }
+
+  async headBytes(span: Span, precision: 'rough' | 'precise'): Promise<number> {
+    if (precision === 'precise' && this.#hasBufferedHeads) await this.flushEngine();
+    const { start, end } = headSpan(span);
+    return this.#unflushedBytesIn(span) + (await this.#engine.approximateSize(start, end));
+  }
+
+  #unflushedBytesIn(span: Span): number {
+    const frozen = this.#isFrozenFlushed ? 0 : (this.#frozen?.bytesIn(span) ?? 0);
+    return this.#active.bytesIn(span) + frozen;
   }
 
   /**

@@ -214,4 +214,9 @@ export interface Mvcc {
   setPageBounds(boundsOf: (key: Key) => Span | undefined): void;
   /** Returns the approximate size of all versions in the span, in bytes. */
   sizeOf(span: Span): Promise<number>;
+  /**
+   * Returns the approximate stored size of the newest versions in the span, including tombstones. A `rough` answer may
+   * miss the engine's write buffer. For a `precise` one, that buffer is flushed if a checkpoint has written to it.
+   */
+  headBytes(span: Span, precision: 'rough' | 'precise'): Promise<number>;
 }

@@ -1,14 +1,29 @@
 /** The `ClusterAdmin` of a `LocalKv`: a single node that rejects membership changes. */
+import type { LiveSize } from '../../src/base/kv/span-measure.ts';
+import type { Span } from '../../src/base/span.ts';
+import { TS_MAX } from '../../src/base/timestamp.ts';
+import type { LocalStore } from './local-kv-txn.ts';
 import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { ClusterAdmin } from '../../src/base/kv/cluster-admin.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
 
-export function localCluster(kv: Pick<KvClient, 'nodes' | 'listRanges'>): ClusterAdmin {
+export function localCluster(
+  kv: Pick<KvClient, 'nodeId' | 'nodes' | 'listRanges'> & Pick<LocalStore, 'visit'>,
+): ClusterAdmin {
   const refuse = (): Promise<void> =>
     Promise.reject(
       new MembershipError('refused', 'this node is no part of a cluster', 'Start one.'),
     );
+  const liveSize = (span: Span): LiveSize => {
+    const size = { rows: 0, bytes: 0, isExact: true };
+    kv.visit(span, TS_MAX, false, (key, value) => {
+      size.rows++;
+      size.bytes += key.length + value.length;
+      return true;
+    });
+    return size;
+  };
   return {
     membership: { decommission: refuse, recommission: refuse, setCopies: refuse },
     async showNodes() {
@@ -19,6 +34,17 @@ export function localCluster(kv: Pick<KvClient, 'nodes' | 'listRanges'>): Cluste
     },
     rangeBounds: () =>
       kv.listRanges({ start: KEY_MIN, end: KEY_MAX }, new AbortController().signal),
+    liveSizes: (spans) => Promise.resolve(spans.map(liveSize)),
+    measure(spans) {
+      const measures = spans.map(async (span) => {
+        const ranges = await kv.listRanges(span, new AbortController().signal);
+        return {
+          size: liveSize(span),
+          ranges: ranges.map(({ rangeId: id }) => ({ id, leader: kv.nodeId })),
+        };
+      });
+      return Promise.all(measures);
+    },
     async showRanges(span, signal) {
       return (await kv.listRanges(span, signal)).map((range) => ({ ...range, why: undefined }));
     },

@@ -1,5 +1,6 @@
 /** The messages that find, move and describe ranges. Those of the survey are in `survey.ts`. */
 import type { NodeId, RangeId } from '../../../src/base/ids.ts';
+import type { LiveSize } from '../../../src/base/kv/span-measure.ts';
 import type { Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { RangeDescriptor } from '../range-descriptor.ts';
@@ -21,6 +22,23 @@ export type ChangeRequest =
   | { readonly kind: 'move'; readonly range: RangeDescriptor; readonly voters: readonly NodeId[] }
   | { readonly kind: 'merge'; readonly range: RangeDescriptor; readonly right: RangeDescriptor }
   | { readonly kind: 'thaw'; readonly range: RangeDescriptor; readonly merge: Timestamp };
+
+export interface MeasureRequest {
+  readonly spans: readonly Span[];
+  /**
+   * Set by a caller that would rather ask again than get outdated numbers. It is the time since the caller first asked.
+   */
+  readonly waitedMs?: number | undefined;
+}
+
+/** The part of a requested span that lies in one range. */
+export interface MeasuredPart extends Span {
+  /** The span's position in the request. */
+  readonly spanNumber: number;
+  readonly range: RangeId;
+  /** Absent if the leader has not measured the part yet. */
+  readonly size?: LiveSize | undefined;
+}
 
 export interface LeaderTransfer {
   readonly range: RangeId;

@@ -4,6 +4,7 @@
  */
 import type { Span } from '../span.ts';
 import type { NodeInfo, RangeInfo } from './kv-client.ts';
+import type { LiveSize, SpanMeasure } from './span-measure.ts';
 
 export interface NodeOverview extends NodeInfo {
   /** `HOST:PORT` at which other nodes connect to this one. */
@@ -50,4 +51,11 @@ export interface ClusterAdmin {
   rangeBounds(): Promise<readonly (Span & Pick<RangeInfo, 'rangeId'>)[]>;
   /** Lists the ranges that overlap `span`, including those that have lost their quorum. */
   showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]>;
+  /** Asks the leaders for the live rows in each span. It takes a bounded time, however large the spans are. */
+  measure(spans: readonly Span[]): Promise<readonly SpanMeasure[]>;
+  /** Like `measure`, but waits for pending measurements. A size is undefined if it stays unavailable. */
+  liveSizes(
+    spans: readonly Span[],
+    signal: AbortSignal,
+  ): Promise<readonly (LiveSize | undefined)[]>;
 }
