@@ -156,7 +156,7 @@ export interface ServerContext {
   signalBackend(pid: number, signal: BackendSignal): boolean;
   /** Makes the node reload its client authentication rules, for `pg_reload_conf()`. */
   reloadRules(): void;
-  /** Returns the approximate number of bytes stored in the spans. */
+  /** Returns the approximate size of the live rows in the spans. */
   bytesIn(spans: readonly Span[]): number;
 }
 

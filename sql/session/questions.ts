@@ -1,4 +1,5 @@
 /** Declares the questions that the SQL layers of the nodes ask each other. `peer-sessions.ts` answers them. */
+import type { NodeScanCounts } from '../statistics/scan-counts.ts';
 import type { PeerQuestion } from '../../src/base/kv/peer-question.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from './conflicts/learned-reads.ts';
@@ -65,6 +66,11 @@ export const QUESTIONS = {
     kind: 'reset conflicts',
     since: 4,
     purpose: 'Reset conflict statistics.',
+  }),
+  scans: question<object, NodeScanCounts>({
+    kind: 'scans',
+    since: 4,
+    purpose: 'Report how often each table and index was scanned.',
   }),
   readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
     kind: 'read sites',

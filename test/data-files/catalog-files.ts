@@ -44,7 +44,7 @@ function relationsFile(name: string, schema: string, kinds: string): DataFile {
 }
 
 /** The attributes of functions that only Quorate has. This list is maintained by hand. */
-const OWN_ATTRIBUTES = ['conflicts', 'database_sizes', 'table_upkeep'].map(
+const OWN_ATTRIBUTES = ['conflicts', 'database_sizes', 'scans', 'table_upkeep'].map(
   (name): [string, string] => [
     'STABLE PARALLEL RESTRICTED STRICT ROWS 100',
     `pg_stat_get_${name}()`,

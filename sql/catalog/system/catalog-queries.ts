@@ -54,6 +54,11 @@ function counters(names: string): ViewQuery['columns'] {
 
 const TABLE_CHANGES = counters('n_tup_ins n_tup_upd n_tup_del n_tup_hot_upd');
 const TABLE_SCANS = counters('seq_scan seq_tup_read idx_scan idx_tup_fetch');
+const COUNTED_TABLE_SCANS = {
+  ...TABLE_SCANS,
+  seq_scan: 'coalesce(u.scans, 0)',
+  idx_scan: 'u.index_scans',
+};
 const TABLE_MAINTENANCE = {
   ...counters('n_dead_tup n_ins_since_vacuum vacuum_count autovacuum_count'),
   n_live_tup: 'coalesce(s.n_live_tup, 0)',
@@ -64,7 +69,7 @@ const TABLE_MAINTENANCE = {
   autoanalyze_count: 'coalesce(s.autoanalyze_count, 0)',
 };
 const TABLE_BLOCKS = counters('heap_blks_read heap_blks_hit idx_blks_read idx_blks_hit');
-const INDEX_SCANS = counters('idx_scan idx_tup_read idx_tup_fetch');
+const INDEX_SCANS = { ...counters('idx_tup_read idx_tup_fetch'), idx_scan: 'coalesce(u.scans, 0)' };
 const DATABASE_COUNTERS = counters(
   'numbackends xact_commit xact_rollback blks_read blks_hit tup_returned tup_fetched tup_inserted ' +
     'tup_updated tup_deleted conflicts temp_files temp_bytes deadlocks sessions',
@@ -272,8 +277,9 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
   ...statisticsViews(
     'pg_stat',
     'tables',
-    { ...TABLE_IDENTITY, ...TABLE_SCANS, ...TABLE_CHANGES, ...TABLE_MAINTENANCE },
+    { ...TABLE_IDENTITY, ...COUNTED_TABLE_SCANS, ...TABLE_CHANGES, ...TABLE_MAINTENANCE },
     `${NAMED_CLASS} LEFT JOIN pg_catalog.pg_stat_get_table_upkeep() s ON s.relid = c.oid
+      LEFT JOIN pg_catalog.pg_stat_get_scans() u ON u.relid = c.oid
       WHERE c.relkind IN ('r', 'm', 'p')`,
   ),
   ...statisticsViews(
@@ -283,7 +289,13 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     TABLES,
   ),
   ...statisticsViews('pg_statio', 'tables', { ...TABLE_IDENTITY, ...TABLE_BLOCKS }, TABLES),
-  ...statisticsViews('pg_stat', 'indexes', { ...INDEX_IDENTITY, ...INDEX_SCANS }, INDEXES),
+  ...statisticsViews(
+    'pg_stat',
+    'indexes',
+    { ...INDEX_IDENTITY, ...INDEX_SCANS },
+    `${NAMED_INDEX} LEFT JOIN pg_catalog.pg_stat_get_scans() u ON u.relid = i.oid
+      WHERE c.relkind IN ('r', 'm')`,
+  ),
   ...statisticsViews(
     'pg_statio',
     'indexes',

@@ -62,6 +62,8 @@ export class ForeignKeyLink implements ScanSite {
   readonly #toReferencing: readonly (KeyConversion | undefined)[];
   /** The partition tree, if the referenced table is partitioned. */
   readonly tree: Member | undefined;
+  /** The OID of the unique index that the foreign key references. */
+  readonly referencedOid: number;
   readonly #keyOf: (row: Row) => Key | undefined;
   readonly #access: Access | undefined;
 
@@ -84,6 +86,7 @@ export class ForeignKeyLink implements ScanSite {
     this.#toReferenced = types.map((type) => must(keyConversion(type.from, type.to)));
     this.#toReferencing = types.map((type) => keyConversion(type.to, type.from));
     this.#keyOf = tree === undefined ? keyOfIndex(to, key) : keyInPartition(tree, key);
+    this.referencedOid = referencedIndex(to, key.referencedColumnIds)?.oid ?? to.id;
     this.#access = this.#chooseAccess(codecOf(from));
   }
 
@@ -158,6 +161,11 @@ export class ForeignKeyLink implements ScanSite {
   /** Whether an index can find the referencing rows, so that no full table scan is needed. */
   get isIndexed(): boolean {
     return this.#access !== undefined;
+  }
+
+  /** The OID of that index. */
+  get indexOid(): number | undefined {
+    return this.#access?.index.oid;
   }
 
   /** Whether the index covers all foreign key columns, so that every entry in `spanFor` is a referencing row. */

@@ -167,6 +167,7 @@ export class ReferenceCheck implements EventHandler {
     const reference = link.referenceOf(row, ports.ctx);
     const now = keyIn(reference);
     if (reference === 'nothing' || (link === this.#link && now !== referenced)) return;
+    ports.tables.countScans(link.referencedOid, 1);
     const [exists] = now === null ? [false] : yield* link.mayReference(ports.txn, [now]);
     if (exists === true || (yield* this.#isSuperseded(event as CheckEvent))) return;
     throw link.notPresent(row, ports.ctx);
@@ -206,6 +207,7 @@ export class ReferenceCheck implements EventHandler {
       unknown.push(key);
     }
     if (unknown.length === 0) return;
+    this.#context.ports.tables.countScans(this.#link.referencedOid, unknown.length);
     const found = yield* this.#link.mayReference(txn, unknown);
     for (const [i, key] of unknown.entries()) this.#exists.set(key, found[i] === true);
   }

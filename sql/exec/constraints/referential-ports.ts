@@ -20,6 +20,8 @@ export interface RelatedTables {
   forget(id: number): void;
   /** Reports that `rows` rows of the table have been written. */
   countChanges(id: number, rows: number): void;
+  /** Reports scans of the index with this OID, or sequential scans of the table with it. */
+  countScans(oid: number, scans: number): void;
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
   readonly triggers: TriggerHost;

@@ -201,6 +201,7 @@ export class Referrers {
       const isSecondary = usesIndex && link.secondaryIndex !== undefined;
       const options = limit !== undefined && usesIndex && link.isCovered ? { limit } : {};
       for (const span of distinct(spans)) {
+        ports.tables.countScans((usesIndex ? link.indexOid : undefined) ?? link.from.id, 1);
         const cursor = ports.txn.scan(span, codec.fence, options);
         const counts = { read: 0, found: 0 };
         try {

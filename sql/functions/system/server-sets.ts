@@ -32,8 +32,8 @@ export const UNTRACKED_COLUMNS: readonly string[] =
 
 /**
  * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
- * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep`, `pg_stat_get_database_sizes` and
- * `quorate_check_catalog`.
+ * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep`, `pg_stat_get_database_sizes`,
+ * `pg_stat_get_scans` and `quorate_check_catalog`.
  */
 const SETS = `
 pg_available_extension_versions
@@ -81,6 +81,8 @@ pg_stat_get_queries
   last_call:timestamptz last_failure:timestamptz last_sqlstate:text plan:text plan_changed:timestamptz
 pg_stat_get_query_nodes
   node_id:int4 state:text evictions:int8 stats_reset:timestamptz
+pg_stat_get_scans
+  relid:oid scans:int8 index_scans:int8 last_scan:timestamptz counted_since:timestamptz
 pg_stat_get_table_upkeep
   relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
   analyze_count:int8 autoanalyze_count:int8

@@ -10,10 +10,11 @@ import type { FunctionEntry } from '../function-entry.ts';
 import { serverSetColumns } from './server-sets.ts';
 
 const STABLE = { volatility: 'stable' } as const;
-/** The set-returning function behind `pg_stat_all_tables`. Its first column is the table's OID. */
+/** The set-returning functions behind `pg_stat_all_tables`. Their first column is the OID of a table or index. */
 const TABLE_SET = 'pg_stat_get_table_upkeep';
+const SCAN_SET = 'pg_stat_get_scans';
 
-/** Indexes a statement's rows of `TABLE_SET`, because a schema browser calls a function once for every table. */
+/** Indexes a statement's rows of such a set, because a schema browser calls a function once for every table. */
 const indexes = new WeakMap<readonly ArrayValue[], ReadonlyMap<Datum | undefined, ArrayValue>>();
 
 function rowOf(rows: readonly ArrayValue[], table: number): ArrayValue | undefined {
@@ -25,14 +26,14 @@ function rowOf(rows: readonly ArrayValue[], table: number): ArrayValue | undefin
   return index.get(table);
 }
 
-function tracked(name: string, column: string, type: SqlType): FunctionEntry {
-  const at = serverSetColumns(TABLE_SET).findIndex((each) => each.startsWith(`${column}:`));
+function tracked(name: string, column: string, type: SqlType, set = TABLE_SET): FunctionEntry {
+  const at = serverSetColumns(set).findIndex((each) => each.startsWith(`${column}:`));
   const missing = type === INT8 ? 0n : null;
   return entry(
     `pg_stat_get_${name}`,
     [OID],
     type,
-    (table, ctx) => rowOf(ctx.serverRows(TABLE_SET), table)?.elements[at] ?? missing,
+    (table, ctx) => rowOf(ctx.serverRows(set), table)?.elements[at] ?? missing,
     STABLE,
   );
 }
@@ -50,6 +51,7 @@ function untracked<T extends Value>(
 
 /** The functions that read the session's rows, and may therefore wait. */
 export const TRACKED_STATISTICS_FUNCTIONS: readonly FunctionEntry[] = [
+  tracked('numscans', 'scans', INT8, SCAN_SET),
   tracked('live_tuples', 'n_live_tup', INT8),
   tracked('mod_since_analyze', 'n_mod_since_analyze', INT8),
   tracked('analyze_count', 'analyze_count', INT8),
@@ -61,7 +63,7 @@ export const TRACKED_STATISTICS_FUNCTIONS: readonly FunctionEntry[] = [
 export const STATISTICS_FUNCTIONS: readonly FunctionEntry[] = [
   ...TRACKED_STATISTICS_FUNCTIONS,
   ...untracked(
-    `numscans tuples_returned tuples_fetched tuples_inserted tuples_updated tuples_deleted tuples_hot_updated
+    `tuples_returned tuples_fetched tuples_inserted tuples_updated tuples_deleted tuples_hot_updated
     blocks_fetched blocks_hit dead_tuples ins_since_vacuum vacuum_count autovacuum_count
     xact_numscans xact_tuples_returned xact_tuples_fetched xact_tuples_inserted xact_tuples_updated
     xact_tuples_deleted xact_tuples_hot_updated xact_blocks_fetched xact_blocks_hit

@@ -1,6 +1,6 @@
 /**
- * Size functions such as `pg_relation_size`. They report the bytes on disk and in memtables on the node that runs the
- * query. A table's rows are stored in its primary key, so that index has no size of its own. Views, sequences and
+ * Size functions such as `pg_relation_size`. They report the keys and values of the live rows in one replica, before
+ * compression. A table's rows are stored in its primary key, so that index has no size of its own. Views, sequences and
  * system catalogs have size zero.
  */
 import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';

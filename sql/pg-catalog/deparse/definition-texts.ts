@@ -17,7 +17,7 @@ import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 
 export function indexText(
-  { table, index }: TableIndex,
+  { table, index }: Pick<TableIndex, 'table' | 'index'>,
   how: {
     /** The index column to print, starting at 1, or 0 for the whole statement. */
     readonly column: number;

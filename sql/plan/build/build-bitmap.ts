@@ -15,7 +15,7 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { AccessPath } from '../../optimize/access-path.ts';
 import type { BitmapUnion } from '../../optimize/bitmap-path.ts';
 import { rowsIn } from '../../optimize/bitmap-path.ts';
-import { compileAccess } from '../scans/compile-access.ts';
+import { compileCountedAccess } from '../scans/counted-access.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 
@@ -60,7 +60,7 @@ function indexNode(path: AccessPath, { scan, env, sourceOf }: BitmapParts): Plan
   const codec = codecOf(scan.table);
   const read = piecesReaderOf(codec, path.isPrimary);
   const spec = { codec, withKey: false, isPrimary: true, isReverse: false, read };
-  const access = compileAccess(scan.table, path, env);
+  const access = compileCountedAccess(scan.table, path, env);
   const shown = [...path.covered].map(formatScalar);
   return {
     ...OF_KEYS,

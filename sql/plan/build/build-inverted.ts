@@ -34,6 +34,7 @@ import type { InvertedPath, SearchTerm } from '../../optimize/inverted-path.ts';
 import { indexesIn } from '../../optimize/inverted-path.ts';
 import type { Access } from '../scans/compile-access.ts';
 import { compileAccess } from '../scans/compile-access.ts';
+import { compileCountedAccess } from '../scans/counted-access.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 
@@ -105,6 +106,7 @@ function compileTerm(term: SearchTerm, parts: InvertedParts): CompiledTerm {
     const start = indexPrefix(parts.scan.table.id, term.index.id) + columnMark(term.place);
     return (frame, ports) => {
       const value = other(NO_ROW, frame);
+      frame.execution.related.countScans(term.index.oid ?? 0, 1);
       if (value === null) return new SomePostings([], 1, ports);
       return postingsOf(term.query(value, frame.ctx), start, ports);
     };
@@ -166,7 +168,7 @@ function compilePath(
 ): CompiledTerm {
   const { index, isPrimary, equal } = path;
   const codec = codecOf(table);
-  const access = compileAccess(table, path, env);
+  const access = compileCountedAccess(table, path, env);
   const prefix = indexPrefix(table.id, index.id);
   const start = (prefix + (place === undefined ? '' : columnMark(place))) as Key;
   const marked = (key: Key): Key =>

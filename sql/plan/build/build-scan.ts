@@ -37,7 +37,7 @@ import type { Row } from '../../types/datum.ts';
 import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
 import { chooseAccess, isBounded, isSingle, wholeTable } from '../../optimize/access-path.ts';
 import type { Access, CompiledAccess } from '../scans/compile-access.ts';
-import { compileAccess } from '../scans/compile-access.ts';
+import { compileCountedAccess } from '../scans/counted-access.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { lockOptionsOf, txnOf } from '../frame.ts';
@@ -247,7 +247,7 @@ function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame):
 
 interface CompiledScan {
   readonly site: ScanSite;
-  readonly access: CompiledAccess;
+  readonly access: CompiledAccess<Frame>;
   /** May throw `OffloadWait`. */
   readonly predicate: Compiled | undefined;
   readonly inlinePredicate: Compiled | undefined;
@@ -308,6 +308,7 @@ function compileScan(
   const cutoff =
     isStored && limit === Infinity && goal?.isExact !== true ? needs.cutoff : undefined;
   if (cutoff !== undefined) cutoff.sort.isUsed = true;
+  const isForOrder = path.isOrdered && (needs.order?.keys.length ?? 0) > 0;
   const filtered = {
     table: scan.table,
     ordinals,
@@ -319,7 +320,7 @@ function compileScan(
   return {
     site,
     filters: isStored ? planScanFilters(filtered) : NO_FILTERS,
-    access: compileAccess(scan.table, path, env),
+    access: compileCountedAccess(scan.table, path, env, isForOrder),
     predicate,
     inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
     behind: behind.map((conditions) => {

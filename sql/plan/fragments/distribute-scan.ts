@@ -46,7 +46,7 @@ interface DistributableScan {
   readonly env: RowEnv;
   readonly table: TableDescriptor;
   readonly ordinals: readonly number[];
-  readonly access: CompiledAccess;
+  readonly access: CompiledAccess<Frame>;
   readonly conditions: readonly Scalar[];
   readonly filters: ScanFilters;
   readonly site: ScanSite;

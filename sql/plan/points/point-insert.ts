@@ -64,8 +64,10 @@ export function planRowInsert(
       let mayBeValid = true;
       for (const link of links) {
         const reference = link.referenceOf(row, execution.evalContext);
-        if (typeof reference === 'object') parents.push(link.fenced(reference.key));
-        else mayBeValid &&= reference === 'nothing';
+        if (typeof reference === 'object') {
+          parents.push(link.fenced(reference.key));
+          execution.related.countScans(link.referencedOid, 1);
+        } else mayBeValid &&= reference === 'nothing';
       }
       const write = (writing: Execution): MaybePromise<Row> => {
         const own = pointFrame(writing);

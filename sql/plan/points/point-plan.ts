@@ -79,7 +79,7 @@ export function commandTagPrefix(kind: Change['kind']): string {
 
 export interface PointScan {
   /** Yields at most one key of the clustered index. */
-  readonly access: CompiledAccess;
+  readonly access: CompiledAccess<Frame>;
   readonly predicate: Compiled | undefined;
   readonly spec: ScanSpec;
   readonly filters: ScanFilters;
@@ -140,7 +140,7 @@ function lockOne(
   }
 }
 
-function keyOf(access: CompiledAccess, frame: Frame): Key | undefined {
+function keyOf(access: CompiledAccess<Frame>, frame: Frame): Key | undefined {
   frame.execution.signal.throwIfAborted();
   const found = access(frame);
   if (found.kind === 'points' && found.keys.length <= 1) return found.keys[0];

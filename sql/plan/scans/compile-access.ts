@@ -34,13 +34,13 @@ export type Access =
   | { readonly kind: 'spans'; readonly spans: readonly Span[] };
 
 /** Computes the keys or spans for one execution. May throw `EvaluationWait`. */
-export interface CompiledAccess {
-  (frame: ScalarFrame): Access;
+export interface CompiledAccess<F = ScalarFrame> {
+  (frame: F): Access;
   /**
    * A variant for callers that can yield, which encodes long key lists in steps. Absent for a point read by a single
    * value of one column.
    */
-  readonly yielding?: (frame: ScalarFrame) => Access | PendingAccess;
+  readonly yielding?: (frame: F) => Access | PendingAccess;
 }
 
 /** Maximum number of keys that are encoded, sorted or turned into spans without yielding. */

@@ -1,14 +1,14 @@
-/** Implements `pg_database_size`: the space that each database's catalog and tables take on this node. */
+/** Implements `pg_database_size`: the size of each database's catalog, rows and index entries. */
 import type { Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { run, wait } from '../../../src/base/steps.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
 import { databasesOf } from '../../catalog/roles/databases.ts';
 import { ownedObject, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
+import { indexSpansOf, liveBytesOf } from '../stats/span-sizes.ts';
 import type { CatalogContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 
 /**
@@ -20,7 +20,7 @@ export async function databaseSizeRows(ctx: CatalogContext): Promise<Iterable<Sy
 }
 
 function* sizes(
-  ctx: PrivilegeContext & SessionWith<'shared.kv'>,
+  ctx: PrivilegeContext & SessionWith<'signal' | 'shared.kv'>,
   own: TxnCatalog,
 ): Steps<SystemRow[]> {
   const { roles, settings, shared } = ctx;
@@ -31,7 +31,7 @@ function* sizes(
     let bytes: bigint | null = null;
     if (mayConnect || privileges.hasPrivilegesOf(READ_ALL_STATS)) {
       const spans = yield* spansOf(own.ofDatabase(oid));
-      const found = yield* wait(Promise.all(spans.map((span) => shared.kv.sizeOf(span))));
+      const found = yield* wait(liveBytesOf(shared.kv, spans, ctx.signal));
       bytes = BigInt(found.reduce((sum, each) => sum + each, 0));
     }
     rows.push({ datid: oid, datname: name, bytes });
@@ -40,6 +40,6 @@ function* sizes(
 }
 
 function* spansOf(catalog: TxnCatalog): Steps<readonly Span[]> {
-  const tables = (yield* catalog.all()).filter(({ kind }) => kind === 'table');
-  return [catalog.keys.span('descriptors'), ...tables.map(({ id }) => tableSpan(id))];
+  const tables = (yield* catalog.all()).filter((each) => each.kind === 'table');
+  return [catalog.keys.span('descriptors'), ...tables.flatMap(indexSpansOf)];
 }

@@ -2,6 +2,10 @@
  * Produces the rows of the set-returning functions in sql/functions/system/server-sets.ts, such as those behind
  * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement.
  */
+import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import { prefixSpan } from '../../../src/base/span.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { scanRows } from '../stats/cluster-scans.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
@@ -183,8 +187,8 @@ async function progressRows(
 }
 
 /**
- * Returns each table's change count and ANALYZE history. Changes committed on other nodes are included once those nodes
- * have reported them.
+ * Returns each table's row count, change count and ANALYZE history. Changes committed on other nodes are included once
+ * those nodes have reported them.
  */
 async function maintenanceRows(
   ctx: CatalogContext & SessionWith<'shared.changes'>,
@@ -192,20 +196,22 @@ async function maintenanceRows(
   const { kv, catalogCache, changes } = ctx.shared;
   const stored = await readAllMaintenance(kv, ctx.signal);
   const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
-  return all
-    .filter((each) => each.kind === 'table')
-    .map((table) => {
-      const maintenance = maintenanceOf(table, stored.get(table.id));
-      return {
-        relid: table.id,
-        n_live_tup: BigInt(catalogCache.statisticsOf(table)?.rows ?? 0),
-        n_mod_since_analyze: BigInt(maintenance.changes + (changes.byTable.get(table.id) ?? 0)),
-        last_analyze: table.analyses && microsOf(table.analyses.lastMs),
-        last_autoanalyze: maintenance.analyses && microsOf(maintenance.analyses.lastMs),
-        analyze_count: BigInt(table.analyses?.count ?? 0),
-        autoanalyze_count: BigInt(maintenance.analyses?.count ?? 0),
-      };
-    });
+  const tables = all.filter((each) => each.kind === 'table');
+  const spans = tables.map(({ id, primary }) => prefixSpan(indexPrefix(id, primary.id)));
+  const sizes = await kv.cluster.liveSizes(spans, ctx.signal);
+  return tables.map((table, i) => {
+    const rows = isTemporary(table) ? undefined : sizes[i]?.rows;
+    const maintenance = maintenanceOf(table, stored.get(table.id));
+    return {
+      relid: table.id,
+      n_live_tup: BigInt(rows ?? catalogCache.statisticsOf(table)?.rows ?? 0),
+      n_mod_since_analyze: BigInt(maintenance.changes + (changes.byTable.get(table.id) ?? 0)),
+      last_analyze: table.analyses && microsOf(table.analyses.lastMs),
+      last_autoanalyze: maintenance.analyses && microsOf(maintenance.analyses.lastMs),
+      analyze_count: BigInt(table.analyses?.count ?? 0),
+      autoanalyze_count: BigInt(maintenance.analyses?.count ?? 0),
+    };
+  });
 }
 
 function encryptionOf(encryption: SessionEncryption | undefined): SystemRow {
@@ -318,6 +324,7 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_progress_info: progressRows,
   pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_query_nodes: queryNodeRows,
+  pg_stat_get_scans: scanRows,
   pg_stat_get_table_upkeep: maintenanceRows,
   pg_stat_reset_conflicts: (ctx) => {
     requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);

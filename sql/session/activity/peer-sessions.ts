@@ -73,6 +73,7 @@ export function answerPeers(shared: SharedState): void {
   acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
   peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
   acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
+  peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
   acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(QUESTIONS.reserve, (request) => reserves.answer(request));

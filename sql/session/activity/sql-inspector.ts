@@ -2,7 +2,8 @@
  * Gives monitoring tools, such as the console, table names and lock waits without a session. It checks no privileges,
  * so the caller must.
  */
-import type { Key } from '../../../src/base/span.ts';
+import type { SpanMeasure } from '../../../src/base/kv/span-measure.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
 import { spanContains } from '../../../src/base/span.ts';
 import { run } from '../../../src/base/steps.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
@@ -14,6 +15,10 @@ import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import type { NodeDatabases } from '../node/node-databases.ts';
+import type { ClusterScans } from '../stats/cluster-scans.ts';
+import { clusterScans } from '../stats/cluster-scans.ts';
+import type { KnownSession } from './known-session.ts';
+import type { ReportedSession } from './peer-sessions.ts';
 import { allNodes } from './peer-sessions.ts';
 import type { TableDirectory } from './table-directory.ts';
 import { TableDirectoryReader } from './table-directory.ts';
@@ -50,6 +55,25 @@ export class SqlInspector {
   /** Reads the tables of all databases. `RangeContents` finds those of a range in the result. */
   tableDirectory(signal: AbortSignal, asOf?: Timestamp): Promise<TableDirectory | undefined> {
     return this.#directory.read(signal, asOf);
+  }
+
+  measure(spans: readonly Span[]): Promise<readonly SpanMeasure[]> {
+    return this.#databases.first.kv.cluster.measure(spans);
+  }
+
+  scans(): Promise<ClusterScans> {
+    return clusterScans(this.#databases.first);
+  }
+
+  /** Returns a session of this node. */
+  session(pid: number): Pick<KnownSession, 'database' | 'role' | 'user'> | undefined {
+    return this.#databases.first.sessions.get(pid);
+  }
+
+  /** Returns the sessions that have a transaction, on all nodes that respond in time. */
+  async transactionSessions(): Promise<readonly ReportedSession[]> {
+    const nodes = await allNodes(this.#databases.first);
+    return nodes.flatMap(({ sessions }) => sessions).filter(({ lockIds }) => lockIds.length > 0);
   }
 
   /** Returns the lock waits on all nodes that respond in time. */

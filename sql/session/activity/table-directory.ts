@@ -23,6 +23,8 @@ export interface DatabaseTables {
   readonly database: Database;
   /** In the order of their ids, which is also the order of their keys. */
   readonly tables: readonly TableDescriptor[];
+  /** The names of the user-defined collations by OID, which index definitions need. */
+  readonly collations: ReadonlyMap<number, string>;
 }
 
 export interface TableDirectory {
@@ -85,14 +87,12 @@ export class TableDirectoryReader {
       all.map(({ oid }, i) => [oid, Buffer.from(found[i] ?? []).toString('latin1')]),
     );
     const { last } = cache;
-    const before = new Map(
-      last?.directory.databases.map((each) => [each.database.oid, each.tables]),
-    );
+    const before = new Map(last?.directory.databases.map((each) => [each.database.oid, each]));
     const isCurrent = ({ oid }: Database): boolean => last?.versions.get(oid) === versions.get(oid);
     const databases: DatabaseTables[] = [];
     for (const database of all) {
       const known = isCurrent(database) ? before.get(database.oid) : undefined;
-      databases.push({ database, tables: known ?? (yield* this.#tables(txn, database, cache)) });
+      databases.push(known ? { ...known, database } : yield* this.#tables(txn, database, cache));
     }
     const isSame = last?.directory.roles === roles && all.every(isCurrent);
     const ts = must(txn.snapshotTs);
@@ -101,13 +101,15 @@ export class TableDirectoryReader {
     return directory;
   }
 
-  *#tables(txn: KvTxn, { oid }: Database, { decoded }: Cache): Steps<TableDescriptor[]> {
+  *#tables(txn: KvTxn, database: Database, { decoded }: Cache): Steps<DatabaseTables> {
     const tables: TableDescriptor[] = [];
-    for (const row of yield* rowsIn(txn, new DatabaseKeys(oid).span('descriptors'))) {
+    const collations = new Map<number, string>();
+    for (const row of yield* rowsIn(txn, new DatabaseKeys(database.oid).span('descriptors'))) {
       yield* this.#work.yieldNow();
       const { descriptor } = decoded.of(row);
       if (descriptor.kind === 'table') tables.push(descriptor);
+      else if (descriptor.kind === 'collation') collations.set(descriptor.id, descriptor.name);
     }
-    return tables;
+    return { database, tables, collations };
   }
 }

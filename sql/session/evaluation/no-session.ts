@@ -19,21 +19,26 @@ export function noSession(): never {
   throw internalError('a statement that runs without a session tried to use one');
 }
 
-/** Throws on any use. A write that involves foreign keys never runs without its session. */
-export const NO_RELATED: RelatedTables = {
-  byId: noSession,
-  cached: noSession,
-  forget: noSession,
-  countChanges: noSession,
-  checksOf: noSession,
-  defaultOf: noSession,
-  get triggers(): never {
-    return noSession();
-  },
-  get deferred(): never {
-    return noSession();
-  },
-};
+/**
+ * Only counts scans, and throws on any other use. A write that involves foreign keys never runs without its session.
+ */
+export function relatedWithoutSession(countScans: RelatedTables['countScans']): RelatedTables {
+  return {
+    byId: noSession,
+    cached: noSession,
+    forget: noSession,
+    countChanges: noSession,
+    countScans,
+    checksOf: noSession,
+    defaultOf: noSession,
+    get triggers(): never {
+      return noSession();
+    },
+    get deferred(): never {
+      return noSession();
+    },
+  };
+}
 
 export const NO_SESSION: EvalContext = {
   get timeZone(): TimeZone {

@@ -49,6 +49,7 @@ import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
+import { liveBytesOf } from '../stats/span-sizes.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
@@ -252,12 +253,11 @@ export class SessionEvalContext implements EvalContext {
   }
 
   *#measure(spans: readonly Span[]): Steps<void> {
-    const { shared, temporary } = this.#ctx;
-    const sizeOf = (span: Span): Promise<number> =>
-      isTemporaryId(tableIdOf(span.start) ?? 0)
-        ? Promise.resolve(bytesIn(temporary.rows.state(), span))
-        : shared.kv.sizeOf(span);
-    const sizes = yield* wait(Promise.all(spans.map(sizeOf)));
+    const { shared, temporary, signal } = this.#ctx;
+    // The spans belong to one relation, or cover everything.
+    const sizes = spans.some(({ start }) => isTemporaryId(tableIdOf(start) ?? 0))
+      ? spans.map((span) => bytesIn(temporary.rows.state(), span))
+      : yield* wait(liveBytesOf(shared.kv, spans, signal));
     spans.forEach(({ start }, i) => (this.#sizes ??= new Map()).set(start, sizes[i] ?? 0));
   }
 

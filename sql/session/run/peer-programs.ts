@@ -21,7 +21,12 @@ import { isKeyProgram } from '../../coord/keys/program-codec.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { ReceivedProgram, encodeResult, runProgram } from './row-program.ts';
 import { LruCache } from '../node/lru-cache.ts';
-import { NO_RELATED, NO_SESSION, leaderContext, programContext } from '../evaluation/no-session.ts';
+import {
+  NO_SESSION,
+  leaderContext,
+  programContext,
+  relatedWithoutSession,
+} from '../evaluation/no-session.ts';
 import type { ProgramClock } from '../evaluation/no-session.ts';
 import { sourceOfKey } from './plan-cache.ts';
 import { PlannedRunner } from './planned-runner.ts';
@@ -37,8 +42,14 @@ const WORK_MEM_BYTES = 1 << 20;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 
 export class PeerPrograms {
-  readonly #shared: Pick<SharedState, 'callRunner' | 'databases' | 'kv' | 'statements'>;
+  readonly #shared: Pick<
+    SharedState,
+    'callRunner' | 'databases' | 'kv' | 'scanCounts' | 'statements'
+  >;
   readonly #evalContext: EvalContext;
+  readonly #related = relatedWithoutSession((oid, scans) =>
+    this.#shared.scanCounts.add(oid, scans),
+  );
   readonly #planning = new Set<string>();
   /** Plan keys that could not be planned, each with the table version that it was sent for. */
   readonly #unplannable = new LruCache<string, TableFence>(UNPLANNABLE_MAX);
@@ -51,7 +62,9 @@ export class PeerPrograms {
     },
   });
 
-  constructor(shared: Pick<SharedState, 'callRunner' | 'databases' | 'kv' | 'statements'>) {
+  constructor(
+    shared: Pick<SharedState, 'callRunner' | 'databases' | 'kv' | 'scanCounts' | 'statements'>,
+  ) {
     this.#shared = shared;
     this.#evalContext = shared.callRunner === undefined ? NO_SESSION : leaderContext();
   }
@@ -88,7 +101,7 @@ export class PeerPrograms {
         lock: LOCK,
         isInBlock: false,
         isOneOfMany: false,
-        related: NO_RELATED,
+        related: this.#related,
         rowTriggers:
           program.firesTriggers && clock ? programTriggers(shared, planKey, clock) : undefined,
       };

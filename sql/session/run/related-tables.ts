@@ -17,9 +17,10 @@ import { domainChecksOf } from '../../compile/domain-checks.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 
 export function relatedTables(
-  ctx: CatalogContext & SessionWith<'routines' | 'triggers' | 'shared.planner'>,
+  ctx: CatalogContext &
+    SessionWith<'routines' | 'triggers' | 'shared.planner' | 'shared.scanCounts'>,
 ): RelatedTables {
-  const { planner, catalogCache } = ctx.shared;
+  const { planner, catalogCache, scanCounts } = ctx.shared;
   const { triggers } = ctx;
   return {
     *byId(id: number): Steps<TableDescriptor | undefined> {
@@ -37,6 +38,7 @@ export function relatedTables(
       ctx.block?.changes.add(id, rows);
       if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);
     },
+    countScans: (oid, scans) => scanCounts.add(oid, scans),
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),
       ...table.checks.map((check) => ({

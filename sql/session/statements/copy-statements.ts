@@ -395,13 +395,14 @@ class TableOutput implements Operator {
   readonly #yielder: Yielder;
 
   constructor(
-    ctx: YieldContext & Pick<SessionContext, 'block' | 'settings'>,
+    ctx: YieldContext & Pick<SessionContext, 'block' | 'related' | 'settings'>,
     table: TableDescriptor,
     ordinals: readonly number[],
   ) {
     const codec = codecOf(table);
     this.#ordinals = ordinals;
     this.#read = codec.readerOf(ordinals);
+    ctx.related.countScans(table.id, 1);
     this.#cursor = ctx.block?.txn.scan(codec.span, codec.fence);
     this.#yielder = new Yielder(execPorts(ctx));
   }

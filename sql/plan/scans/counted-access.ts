@@ -1,0 +1,34 @@
+/** Counts a scan each time that its keys or spans are computed, which every route to a table's rows does once. */
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Frame } from '../frame.ts';
+import type { CompiledAccess } from './compile-access.ts';
+import { compileAccess } from './compile-access.ts';
+import { isSystemRelation } from '../../catalog/system/system-table.ts';
+import type { CompileEnv } from '../../compile/compile-scalar.ts';
+import type { AccessPath } from '../../optimize/access-path.ts';
+import { isBounded } from '../../optimize/access-path.ts';
+
+/** A read of the whole primary index is a sequential scan, unless it is read `isForOrder`. */
+export function compileCountedAccess(
+  table: TableDescriptor,
+  path: AccessPath,
+  env: CompileEnv,
+  isForOrder = false,
+): CompiledAccess<Frame> {
+  const access = compileAccess(table, path, env);
+  const isSequential = path.isPrimary && !isBounded(path) && !(isForOrder && table.hasPrimaryKey);
+  const oid = isSequential ? table.id : path.index.oid;
+  if (oid === undefined || isSystemRelation(table)) return access;
+  const counted =
+    <Result>(compute: (frame: Frame) => Result) =>
+    (frame: Frame): Result => {
+      // Count afterwards, because a computation that has to wait throws and is repeated.
+      const result = compute(frame);
+      frame.execution.related.countScans(oid, 1);
+      return result;
+    };
+  const { yielding } = access;
+  return yielding
+    ? Object.assign(counted(access), { yielding: counted(yielding) })
+    : counted(access);
+}
