@@ -71,9 +71,9 @@ export class DemoConsole {
     return opened;
   }
 
-  connect(node: number): Promise<WireClient> {
+  connect(node: number, database = 'quorate'): Promise<WireClient> {
     const port = this.#sqlPort + node - 1;
-    return WireClient.connect({ host: '127.0.0.1', port, user: 'quorate', database: 'quorate' });
+    return WireClient.connect({ host: '127.0.0.1', port, user: 'quorate', database });
   }
 
   async stopDemo(): Promise<void> {

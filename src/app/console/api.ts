@@ -10,6 +10,7 @@ import type { ClusterHistory, Finding, NodeHealth, Verdict } from './health/heal
 import type { PackedReplay } from './packed-replay.ts';
 import type { ClusterSnapshot } from './cluster-snapshot.ts';
 import type { ActivityReport, ContendedLock, Signal } from './reports/activity-types.ts';
+import type { DataReport, IndexesReport, TransactionsReport } from './reports/data-types.ts';
 import type { BackupsReport } from './reports/backups-types.ts';
 import type { ScenarioName } from './replay.ts';
 import type { StatementsReport } from './reports/statements-types.ts';
@@ -176,8 +177,11 @@ export type ReplayAnswer =
 export interface Reports {
   readonly activity: ActivityReport;
   readonly backups: BackupsReport;
+  readonly data: DataReport;
+  readonly indexes: IndexesReport;
   readonly overview: Activity;
   readonly statements: StatementsReport;
+  readonly transactions: TransactionsReport;
 }
 
 export interface ReportRequest {

@@ -8,3 +8,6 @@ export const TXNS_MAX = 100;
 /** Maximum number of entries in each activity list. */
 export const LISTED_MAX = 50;
 export const SESSIONS_LISTED_MAX = 500;
+/** The Data tab lists the largest tables and unused indexes of a database, up to these numbers. */
+export const TABLES_LISTED_MAX = 10_000;
+export const UNUSED_LISTED_MAX = 2000;

@@ -38,7 +38,8 @@ export const CONSOLE_MESSAGES = {
     name: 'console.feeds',
     purpose: "List the node's open change feeds.",
   }),
-  ranges: call<null, readonly LedRange[]>({
+  /** An older node sends null, and must not get the end keys, because it would pass them on to any viewer. */
+  ranges: call<'with ends' | null, readonly LedRange[]>({
     ...COMMON,
     name: 'console.ranges',
     purpose: 'List the busiest and largest ranges that the node leads.',

@@ -2,6 +2,9 @@
  * The console backend of one node. It reports the node's own state, builds cluster snapshots by querying its peers over
  * the existing connections, and manages the SQL prompt's sessions. It does no work until a client uses the console.
  */
+import { LongWork } from '../../base/long-work.ts';
+import { run } from '../../base/steps.ts';
+import { admissionTest } from '../pgwire/login/other-databases.ts';
 import { nodeId } from '../../base/ids.ts';
 import type { HttpAnswer } from '../../base/env/http.ts';
 import type { HistoryPoints, HistoryQuery } from '../history/metrics-history.ts';
@@ -66,7 +69,7 @@ export class NodeConsole {
     transport.register(CONSOLE_MESSAGES.errors, () => node.recentErrors());
     transport.register(CONSOLE_MESSAGES.history, (query) => this.history(query));
     transport.register(CONSOLE_MESSAGES.feeds, () => node.kv.openFeeds());
-    transport.register(CONSOLE_MESSAGES.ranges, () => this.#ledRanges());
+    transport.register(CONSOLE_MESSAGES.ranges, (wanted) => this.#ledRanges(wanted !== null));
     this.#overview = new Overview({
       clock: node.env.clock,
       seenFrom: node.id,
@@ -76,6 +79,7 @@ export class NodeConsole {
       historyOf: (id, query) => transport.ask(nodeId(id), CONSOLE_MESSAGES.history, query),
       faults: () => undefined,
     });
+    const work = new LongWork(node.env);
     this.#prompt = new PromptSessions({
       self: node.id,
       env: node.env,
@@ -85,6 +89,9 @@ export class NodeConsole {
       reports: {
         inspector: onlooker,
         notableRanges: () => this.#notableRanges(),
+        rulesAdmit: (client, database) => admissionTest(node.login, client, database),
+        nowMs: () => node.env.clock.wallMs(),
+        yieldIfDue: () => run(work.yieldNow()),
         backupJobs: () => node.backups?.monitor.jobs(),
         keptHistory: () => node.space.monitor.list(),
         recentErrors: () => this.#askEach(CONSOLE_MESSAGES.errors),
@@ -154,7 +161,7 @@ export class NodeConsole {
 
   async #notableRanges(): Promise<readonly LedRange[]> {
     const { transport } = this.#ports.node;
-    const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, null);
+    const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, 'with ends');
     return notable(all.flatMap((ranges) => ranges ?? []));
   }
 
@@ -168,14 +175,15 @@ export class NodeConsole {
     return this.#ports.node.membership.current.nodes.map(({ id }) => id);
   }
 
-  #ledRanges(): readonly LedRange[] {
+  #ledRanges(withEnds: boolean): readonly LedRange[] {
     const { store, placement, id: leader } = this.#ports.node;
     const led = store.inKeyOrder().filter(({ raft }) => raft.isLeader);
     return notable(
       led.map((group) => {
         const { bytes = 0, load = 0 } = placement.factsOf(group) ?? {};
-        const { rangeId: id, start } = group.state.descriptor;
-        return { id, start, leader, bytes, requestsPerSecond: Math.round(load) };
+        const { rangeId: id, start, end } = group.state.descriptor;
+        const range = { id, start, leader, bytes, requestsPerSecond: Math.round(load) };
+        return withEnds ? { ...range, end } : range;
       }),
     );
   }

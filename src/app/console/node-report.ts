@@ -185,6 +185,6 @@ function votesIn({ replica, state }: RaftGroup): ReadonlyMap<TxnId, TxnInRange['
   return votes;
 }
 
-function shortId(txn: TxnId): string {
+export function shortId(txn: TxnId): string {
   return `${txnNode(txn)}.${attemptCounter(txn as string as AttemptId)}`;
 }

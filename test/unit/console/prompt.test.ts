@@ -26,6 +26,7 @@ import type { NodeSettings } from '../../../src/app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import type { PagePorts } from '../../../src/app/node/node-pages.ts';
 import { NodePages } from '../../../src/app/node/node-pages.ts';
+import { admissionTest } from '../../../src/app/pgwire/login/other-databases.ts';
 import { logInToMonitor } from '../../../src/app/pgwire/login/password-login.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 import type { HttpRequestOptions } from '../../support/http-client.ts';
@@ -108,6 +109,9 @@ beforeAll(async () => {
       inspector: sql.sessions.inspector(),
       notableRanges: () =>
         Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
+      rulesAdmit: (client, database) => admissionTest(sql.login, client, database),
+      nowMs: () => nodeClock.wallMs(),
+      yieldIfDue: () => undefined,
       backupJobs: () => [BACKUP_JOB],
       keptHistory: () => [],
       recentErrors: () => Promise.resolve([1, 2].map((node) => ({ node, answer: RECENT_ERRORS }))),
@@ -468,5 +472,44 @@ describe('a session', () => {
     });
     expect(await seenBy('root')).toMatchObject({ lists: { jobs: [BACKUP_JOB] } });
     expect(await (await open()).ask('report', { name: 'constructor' })).toBe(400);
+  });
+});
+
+describe('the Data tab', () => {
+  const dataFor = async (request: object, as?: As) =>
+    (await (
+      await open(request, as)
+    ).ask('report', { name: 'data', argument: 'db' })) as ReportAnswer<'data'>;
+
+  it('lists no database that the authentication rules keep the viewer from', async () => {
+    const namesFor = async (address: string) =>
+      (await dataFor({ database: 'postgres' }, from(address, 'watcher:x'))).databases.map(
+        ({ name }) => name,
+      );
+    expect(await namesFor('10.0.0.1')).toEqual(['postgres', 'db']);
+    expect(await namesFor('11.0.0.1')).toEqual(['postgres']);
+    const { rows } = await admin.query("SELECT 'secret'::regclass::oid AS id");
+    const far = await open({ database: 'postgres' }, from('11.0.0.1', 'watcher:x'));
+    expect(await far.ask('report', { name: 'indexes', argument: `${rows[0].id}` })).toBe(404);
+  });
+
+  it('adds up partitions, hides rows behind policies, and calls only droppable indexes unused', async () => {
+    await admin.query(`
+      CREATE TABLE parts (id int, a int, b int, UNIQUE (id)) PARTITION BY LIST (id);
+      CREATE TABLE part1 PARTITION OF parts FOR VALUES IN (1); CREATE TABLE part2 PARTITION OF parts DEFAULT;
+      CREATE INDEX by_a ON parts (a); CREATE INDEX by_b ON parts (b); INSERT INTO parts VALUES (1), (2), (3);
+      CREATE MATERIALIZED VIEW summary AS SELECT 1; CREATE TABLE guarded AS SELECT 1 AS id;
+      ALTER TABLE guarded ENABLE ROW LEVEL SECURITY, ADD UNIQUE (id) DEFERRABLE, ADD EXCLUDE (id WITH =);
+      GRANT SELECT ON parts, summary, guarded TO ann`);
+    await admin.query('SELECT * FROM part1 WHERE a = 1');
+    const { tables, unused } = await dataFor({ user: 'ann', password: 'x' });
+    expect(tables.slice(-5).map(({ name, kind, rows }) => [name, kind, rows?.value])).toEqual([
+      ['parts', 'partitioned', 3],
+      ['part1', 'partition', undefined],
+      ['part2', 'partition', undefined],
+      ['summary', 'materialized view', 1],
+      ['guarded', 'table', undefined],
+    ]);
+    expect(unused.map(({ name }) => name)).toEqual(['by_b']);
   });
 });

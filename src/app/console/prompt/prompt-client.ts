@@ -73,6 +73,16 @@ export class PromptClient {
     return error;
   }
 
+  /** The session's process id, or 0 before the login. */
+  get processId(): number {
+    return this.#key?.processID ?? 0;
+  }
+
+  /** The connection as the authentication rules see it. */
+  get connection(): { readonly address: string; readonly isEncrypted: boolean } {
+    return { address: this.#socket.address, isEncrypted: this.#socket.canEncrypt };
+  }
+
   get isOpen(): boolean {
     return this.#isOpen;
   }

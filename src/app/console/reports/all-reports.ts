@@ -2,13 +2,18 @@
 import type { Reports } from '../api.ts';
 import { activityReport } from './activity-report.ts';
 import { backupsReport } from './backups-report.ts';
+import { dataReport, indexesReport } from './data-report.ts';
 import { overviewReport } from './overview-report.ts';
 import type { Report } from './report.ts';
 import { statementsReport } from './statements-report.ts';
+import { transactionsReport } from './transactions-report.ts';
 
 export const REPORTS: { readonly [Name in keyof Reports]: Report<Reports[Name]> } = {
   activity: activityReport,
   backups: backupsReport,
+  data: dataReport,
+  indexes: indexesReport,
   overview: overviewReport,
   statements: statementsReport,
+  transactions: transactionsReport,
 };

@@ -42,8 +42,11 @@ export async function overviewReport(
     contention: most.map(({ key, isOfTable, holders, waiters }) => {
       return { table: tableOf(key), row: isOfTable ? '' : rowOf(key), holders, waiters };
     }),
-    ranges: ranges.map(({ start, ...range }) => ({
-      ...range,
+    ranges: ranges.map(({ id, start, leader, bytes, requestsPerSecond }) => ({
+      id,
+      leader,
+      bytes,
+      requestsPerSecond,
       table: tableOf(start),
       from: rowOf(start),
     })),

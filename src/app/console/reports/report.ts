@@ -1,5 +1,7 @@
 /** A report is the data behind a tab of the console. It is computed for one viewer, with that viewer's privileges. */
 import type { FeedStatus, KeptHistory } from '../../../base/kv/feed-status.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { PasswordClient } from '../../pgwire/login/password-login.ts';
 import type { Key } from '../../../base/span.ts';
 import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
 import type { RecentError } from '../../pgwire/client-statistics.ts';
@@ -8,6 +10,8 @@ import type { Viewer } from './viewer.ts';
 
 export interface LedRange extends Omit<RangeLoad, 'table' | 'from'> {
   readonly start: Key;
+  /** Absent if the leader runs an older release. */
+  readonly end?: Key | undefined;
 }
 
 export interface NodeAnswer<Answer> {
@@ -21,6 +25,14 @@ export interface ReportPorts {
   readonly inspector: SqlInspector;
   /** Returns the busiest and largest ranges of all nodes that respond. */
   readonly notableRanges: () => Promise<readonly LedRange[]>;
+  /** Returns a test for the databases that the authentication rules admit a client of `ownDatabase` to. */
+  readonly rulesAdmit: (
+    client: Omit<PasswordClient, 'password'>,
+    ownDatabase: string,
+  ) => Promise<(database: string) => boolean>;
+  readonly nowMs: () => number;
+  /** Yields to the event loop if long work has used up its time slice. */
+  readonly yieldIfDue: () => MaybePromise<void>;
   readonly backupJobs: () => readonly BackupJob[] | undefined;
   readonly keptHistory: () => readonly KeptHistory[];
   readonly recentErrors: () => Promise<readonly NodeAnswer<readonly RecentError[]>[]>;

@@ -34,6 +34,15 @@ export class Viewer {
     return this.#client.isSuperuser;
   }
 
+  /** The process id of the viewer's session. */
+  get processId(): number {
+    return this.#client.processId;
+  }
+
+  get connection(): PromptClient['connection'] {
+    return this.#client.connection;
+  }
+
   /** Aborts when the report's time is up. */
   get signal(): AbortSignal {
     return this.#late.signal;

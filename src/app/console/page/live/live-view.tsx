@@ -1,11 +1,12 @@
 /** The Live tab: shows the running cluster as it changes, with the fault controls, the tour and the SQL prompt. */
 import { useState } from 'preact/hooks';
-import type { About, Fault } from '../../api.ts';
+import type { Fault } from '../../api.ts';
 import type { ClusterSnapshot } from '../../cluster-snapshot.ts';
 import { FaultsView, NoFaultsView, toggleOf } from '../act/faults-view.tsx';
 import { PromptView } from '../act/prompt-view.tsx';
 import { get, messageOf, post } from '../net/requests.ts';
-import type { Login } from '../net/sql-session.ts';
+import { useReport } from '../net/use-report.ts';
+import type { ViewProps } from '../view-props.ts';
 import { usePoll } from '../net/use-poll.ts';
 import { Alarm } from '../parts/alarm.tsx';
 import { TourView } from '../tour/tour-view.tsx';
@@ -16,15 +17,10 @@ import { TimeBar } from './time-bar.tsx';
 
 /** Polling intervals. A node is polled less often than the demo process, because it also serves clients. */
 const EVERY_MS = { node: 500, demo: 250, slowMotion: 100 };
+const OWNERS_EVERY_MS = 1000;
 
-interface Props {
-  readonly about: About;
-  readonly isShown: boolean;
-  readonly login: Login;
-  readonly onLogin: (login: Login) => void;
-}
-
-export function LiveView({ about, isShown, login, onLogin }: Props) {
+export function LiveView(view: ViewProps) {
+  const { about, isShown, login, onLogin } = view;
   const [feed] = useState(() => new SnapshotFeed());
   const [latest, setLatest] = useState<ClusterSnapshot>();
   const [held, setHeld] = useState<PausedHistory>();
@@ -41,6 +37,12 @@ export function LiveView({ about, isShown, login, onLogin }: Props) {
     },
     isShown ? everyMs : undefined,
     chosen.join(),
+  );
+  const hasTransactions = held === undefined && (latest?.transactions.length ?? 0) > 0;
+  const sessions = useReport(
+    'transactions',
+    { ...view, isShown: isShown && hasTransactions },
+    { everyMs: OWNERS_EVERY_MS },
   );
   const snapshot = held?.pictures[held.at] ?? latest;
   if (snapshot === undefined) return <Alarm failure={failure} isOld={false} />;
@@ -68,6 +70,7 @@ export function LiveView({ about, isShown, login, onLogin }: Props) {
         picture={snapshot}
         chosen={chosen}
         onChoose={choose}
+        owners={sessions.needsLogin ? 'log in' : sessions.data?.owners}
         isMoving={held === undefined && !matchMedia('(prefers-reduced-motion: reduce)').matches}
         onLink={isAtDemo ? (link) => onFaults([toggleOf(snapshot, link)]) : undefined}
         nodeTools={

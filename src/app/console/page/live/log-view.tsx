@@ -25,6 +25,9 @@ const STATE_WORDS: Readonly<Record<EntryState, string>> = {
   differs: 'conflicting',
 };
 
+/** Describes an entry that the replica has dropped from memory, because a checkpoint or snapshot has its effect. */
+const COMPACTED = 'an old entry, compacted after it was applied';
+
 type Labels = readonly [name: string, short: string];
 
 /**
@@ -41,7 +44,6 @@ const ENTRY_LABELS: Readonly<Record<string, Labels>> = {
   tidying: ['garbage collection', 'gc'],
   'other replicas': ['change of replicas', 'config'],
   'step of a merge': ['step of a range merge', 'merge'],
-  entry: ['entry', ''],
 };
 
 /** Kinds of entries that are dimmed once committed, so that the entries of transactions stand out. */
@@ -76,7 +78,7 @@ export function LogView({ range, nodes }: Props) {
   return (
     <table class="log" data-range={range.id}>
       <caption>
-        <b>Range {range.id}</b> {range.name}
+        <b>Range {range.id}</b> <bdi>{range.name}</bdi>
         {leader?.isQuiet === true && (
           <span class="faint"> · quiescent (idle, heartbeats are coalesced)</span>
         )}
@@ -104,16 +106,11 @@ export function LogView({ range, nodes }: Props) {
               <b>Node {node.id}</b> {roleLabelOf(node, replica)}
               <small>{replica && describeTerm(replica, node.state === 'up')}</small>
             </th>
-            {columns.map(({ index, name }) => {
-              const entry = entryAt(replica, index);
-              return (
-                <td key={index} class={name}>
-                  {replica && entry && (
-                    <Entry key={entry.term} entry={entry} state={stateOf(entry, replica, leader)} />
-                  )}
-                </td>
-              );
-            })}
+            {columns.map(({ index, name }) => (
+              <td key={index} class={name}>
+                {replica && <Slot index={index} replica={replica} leader={leader} />}
+              </td>
+            ))}
             <td class="mark">{replica?.commitIndex}</td>
             <td class="mark wide-only">{replica?.appliedIndex}</td>
           </tr>
@@ -146,6 +143,29 @@ function stateOf(
   return (entryAt(leader, index)?.term ?? term) === term ? 'written' : 'differs';
 }
 
+interface SlotProps {
+  readonly index: number;
+  readonly replica: ReplicaDetail;
+  readonly leader: ReplicaDetail | undefined;
+}
+
+function Slot({ index, replica, leader }: SlotProps) {
+  const entry = entryAt(replica, index);
+  if (entry !== undefined && entry.words !== 'entry')
+    return <Entry key={entry.term} entry={entry} state={stateOf(entry, replica, leader)} />;
+  if (index > replica.lastIndex) return null;
+  return (
+    <span
+      class="entry compacted"
+      role="img"
+      aria-label={COMPACTED}
+      title={`${index}: ${COMPACTED}`}
+    >
+      <small>old</small>
+    </span>
+  );
+}
+
 function Entry({ entry, state }: { entry: EntryDetail; state: EntryState }) {
   const [name, short] = labelsOf(entry.words);
   const text = `${name}, term ${entry.term}, ${STATE_WORDS[state]}`;
@@ -171,6 +191,11 @@ export function LogLegend() {
           {words}
         </span>
       ))}
+      <span>
+        <i class="entry compacted" />
+        old (compacted)
+      </span>
+      <span>· = no entry yet</span>
       <span>t2 = term 2</span>
     </p>
   );

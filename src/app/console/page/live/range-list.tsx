@@ -74,7 +74,7 @@ export function RangeList({ picture: snapshot, chosen, onChoose }: Props) {
     <Panel title="Ranges" name="ranges" tools={search}>
       <div class="range-row heads" aria-hidden="true">
         <span>id</span>
-        <span>first table</span>
+        <span>holds</span>
         <span>leader</span>
         <span>term</span>
         <span>commit</span>

@@ -6,6 +6,7 @@ import { ClusterView } from './cluster-view.tsx';
 import { LogLegend, LogView } from './log-view.tsx';
 import { RangeList } from './range-list.tsx';
 import { DescriptionsView } from './descriptions-view.tsx';
+import type { Owners } from './transactions-view.tsx';
 import { TransactionsView } from './transactions-view.tsx';
 
 interface Props {
@@ -20,6 +21,7 @@ interface Props {
   /** If true, messages are animated instead of drawn at their current position. */
   readonly isMoving?: boolean;
   readonly onLink?: ((link: Link) => void) | undefined;
+  readonly owners?: Owners | undefined;
   /** Controls shown in the heading of the Nodes panel. */
   readonly nodeTools?: ComponentChildren;
   readonly underNodes?: ComponentChildren;
@@ -54,7 +56,7 @@ export function SnapshotView(props: Props) {
           ))}
           {shown.length === 0 && <p class="empty">No replica of this range is responding.</p>}
         </Panel>
-        <TransactionsView transactions={snapshot.transactions} />
+        <TransactionsView transactions={snapshot.transactions} owners={props.owners} />
         {props.underLogs}
       </div>
     </div>

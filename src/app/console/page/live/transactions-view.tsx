@@ -1,18 +1,30 @@
 /**
  * Lists the transactions that hold locks, wait for locks, or are prepared. Each line shows the transaction's state in
- * each range, and which transactions it waits for.
+ * each range and which transactions it waits for, and its user and statement if those are known.
  */
 import type { TxnInRange, TxnDetail } from '../../cluster-snapshot.ts';
+import type { TransactionOwner } from '../../reports/data-types.ts';
 import { counted } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
 
 /** Maximum number of ranges shown for one transaction. */
 const RANGES_SHOWN_MAX = 8;
 
-export function TransactionsView({ transactions }: { transactions: readonly TxnDetail[] }) {
-  const count = transactions.length > 2 && (
-    <span class="faint">{transactions.length} transactions, oldest first</span>
-  );
+/** The sessions behind the transactions, or `log in` if the viewer needs a SQL session to see them. */
+export type Owners = readonly TransactionOwner[] | 'log in';
+
+interface Props {
+  readonly transactions: readonly TxnDetail[];
+  readonly owners?: Owners | undefined;
+}
+
+export function TransactionsView({ transactions, owners = [] }: Props) {
+  const byId = new Map(owners === 'log in' ? [] : owners.map((owner) => [owner.id, owner]));
+  const remarks = [
+    transactions.length > 2 && `${transactions.length} transactions, oldest first`,
+    transactions.length > 0 && owners === 'log in' && 'log in to see users and statements',
+  ];
+  const count = <span class="faint">{remarks.filter(Boolean).join('; ')}</span>;
   return (
     <Panel title="Transactions" name="transactions" tools={count}>
       <ul aria-label="Transactions" tabIndex={0}>
@@ -20,18 +32,27 @@ export function TransactionsView({ transactions }: { transactions: readonly TxnD
           <li class="empty">No transactions hold locks or are in a two-phase commit.</li>
         )}
         {transactions.map((txn) => (
-          <Transaction key={txn.id} txn={txn} />
+          <Transaction key={txn.id} txn={txn} owner={byId.get(txn.id)} />
         ))}
       </ul>
     </Panel>
   );
 }
 
-function Transaction({ txn: { id, gateway, ranges, waitsFor } }: { txn: TxnDetail }) {
+function Transaction({ txn, owner }: { txn: TxnDetail; owner: TransactionOwner | undefined }) {
+  const { id, gateway, ranges, waitsFor } = txn;
   const more = ranges.length - RANGES_SHOWN_MAX;
   return (
     <li>
       <code>{id}</code>
+      {owner && (
+        <span class="owner">
+          <b>
+            <bdi>{owner.user}</bdi>
+          </b>{' '}
+          in <bdi>{owner.database}</bdi>
+        </span>
+      )}
       {gateway !== undefined && <span class="faint">on node {gateway}</span>}
       {ranges.slice(0, RANGES_SHOWN_MAX).map((part) => (
         <span key={part.range} class={`chip ${part.isWaiting ? 'waiting' : part.vote}`}>
@@ -43,6 +64,11 @@ function Transaction({ txn: { id, gateway, ranges, waitsFor } }: { txn: TxnDetai
         <span class="bad">
           blocked by <code>{waitsFor.join(', ')}</code>
         </span>
+      )}
+      {owner?.query !== undefined && (
+        <code class="statement" title={owner.query}>
+          {owner.query}
+        </code>
       )}
     </li>
   );

@@ -57,6 +57,9 @@ export function TourView({ feed, nodeCount, login, onChoose }: Props) {
     <Panel title="Tour" name={`tour ${phase}`} tools={<div class="tools">{steps}</div>}>
       <div class="tour-body" hidden={step === undefined && lines.length === 0}>
         <div ref={story} class="story" role="log" aria-label="Tour narration" tabIndex={0}>
+          {phase === 'playing' && lines.length === 0 && (
+            <p class="waiting">Preparing the example table…</p>
+          )}
           {lines.map(({ kind, text, aside }) => (
             <p key={text} class={kind}>
               {kind === 'sql' ? <code>{text}</code> : text} <span class="faint">{aside}</span>
