@@ -80,6 +80,8 @@ export class LiveSizes {
   readonly #store: Store;
   readonly #longWork: LongWork;
   readonly #cache = new Map<string, Measurement>();
+  /** The parts that one short read did not cover. They wait until the small ones have been measured. */
+  readonly #large = new Set<string>();
   #lastRenewal: Promise<unknown> = Promise.resolve();
   #budget = BUDGET_MAX;
   #refilledMs = 0;
@@ -191,19 +193,35 @@ export class LiveSizes {
     const refilled = this.#budget + (atMs - this.#refilledMs) * BUDGET_PER_MS;
     this.#budget = Math.min(BUDGET_MAX, Math.max(0, refilled)) + FREE_WORK;
     this.#refilledMs = atMs;
-    if (this.#cache.size >= CACHED_MAX) this.#cache.clear();
-    const ordered = [...due].sort(
-      (a, b) => this.#timeOf(a) - this.#timeOf(b) || (a.start < b.start ? -1 : 1),
+    if (Math.max(this.#cache.size, this.#large.size) >= CACHED_MAX) {
+      this.#cache.clear();
+      this.#large.clear();
+    }
+    const isLarge = ({ name }: Part): number => Number(this.#large.has(name));
+    const queue = [...due].sort(
+      (a, b) =>
+        this.#timeOf(a) - this.#timeOf(b) ||
+        isLarge(a) - isLarge(b) ||
+        (a.start < b.start ? -1 : 1),
     );
     this.#readAhead = undefined;
-    for (const [i, part] of ordered.entries()) {
+    for (const part of queue) {
+      if (renewal.isLate) break;
       const isRepeated = this.#cache.has(part.name);
-      if (renewal.isLate || (isRepeated && this.#budget <= 0)) break;
+      if (isRepeated && this.#budget <= 0) continue;
       // An earlier request may have measured the part in the meantime.
       if (!this.#isCurrent(part)) {
         const budget = this.#budget;
-        const found = await this.#read(part, i < ordered.length - 1).catch(ignoreDamagedEntry);
+        const reading = this.#large.has(part.name)
+          ? this.#readLarge(part)
+          : this.#readSmall(part, part !== queue.at(-1));
+        const found = await reading.catch(ignoreDamagedEntry);
         if (!isRepeated) this.#budget = budget;
+        if (found === 'large') {
+          this.#large.add(part.name);
+          queue.push(part);
+          continue;
+        }
         if (found === undefined || !isReadable(part)) lost.add(part);
         else this.#cache.set(part.name, { ...found, atMs });
       }
@@ -213,13 +231,9 @@ export class LiveSizes {
     this.#readAhead = undefined;
   }
 
-  async #read(part: Part, hasNext: boolean): Promise<Omit<Measurement, 'atMs'>> {
+  async #readSmall(part: Part, hasNext: boolean): Promise<Omit<Measurement, 'atMs'> | 'large'> {
     const { group, descriptor, end } = part;
-    // The start of a range is never a row key. It may hold a schema fence.
-    const span = {
-      start: part.start === descriptor.start ? keyAfter(part.start) : part.start,
-      end,
-    };
+    const span = rowsSpanOf(part);
     let ahead = this.#readAhead;
     if (ahead?.version.descriptor !== descriptor || !spanCovers(ahead, span)) {
       const version = versionOf(group);
@@ -227,15 +241,19 @@ export class LiveSizes {
       const { rows, resume = asked.end } = await this.#scan(part, asked, READ_AHEAD);
       ahead = this.#readAhead = { start: span.start, end: resume, rows, version };
     }
-    if (spanCovers(ahead, span)) return { size: sizeIn(ahead.rows, span), version: ahead.version };
-    const { mvcc } = group.replica.host;
-    const version = versionOf(group);
+    if (!spanCovers(ahead, span)) return 'large';
+    return { size: sizeIn(ahead.rows, span), version: ahead.version };
+  }
+
+  async #readLarge(part: Part): Promise<Omit<Measurement, 'atMs'>> {
+    const { mvcc } = part.group.replica.host;
+    const version = versionOf(part.group);
     const size = await liveSizeOf(
       {
         scan: (asked, options) => this.#scan(part, asked, options),
         headBytes: (asked, precision) => mvcc.headBytes(asked, precision),
       },
-      span,
+      rowsSpanOf(part),
     );
     return { size, version };
   }
@@ -254,6 +272,11 @@ export class LiveSizes {
   async #yieldIfDue(): Promise<void> {
     await run(this.#longWork.yieldNow());
   }
+}
+
+/** Leaves out the start of the range, which is never a row key and may hold a schema fence. */
+function rowsSpanOf({ start, end, descriptor }: Part): Span {
+  return { start: start === descriptor.start ? keyAfter(start) : start, end };
 }
 
 function versionOf({ state }: RaftGroup): Version {

@@ -51,7 +51,7 @@ import type { StatementPlanner } from '../plan/statement-planner.ts';
 import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
 import { AutoAnalyze } from '../statistics/auto-analyze.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
-import { ScanCounts } from '../statistics/scan-counts.ts';
+import { TableScanCounts } from '../statistics/scan-counts.ts';
 import { LongWork } from '../../src/base/long-work.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import { SystemTables } from '../pg-catalog/system-catalog.ts';
@@ -111,7 +111,7 @@ export class SqlSessionFactory implements SessionFactory {
       kv,
       env,
       changes: new ChangeCounts(),
-      scanCounts: new ScanCounts(env.clock),
+      scanCounts: new TableScanCounts(env.clock),
       planner: options.planner,
       clientRules: options.clientRules,
       nodeStatus: options.nodeStatus,

@@ -21,7 +21,7 @@ export interface NodeScanCounts {
   readonly counts: readonly number[];
 }
 
-export class ScanCounts {
+export class TableScanCounts {
   readonly #clock: { wallMs(): number };
   readonly #counts = new Map<number, ScanCount>();
   #sinceMs: number;

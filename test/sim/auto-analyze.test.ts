@@ -76,7 +76,7 @@ describe('automatic ANALYZE', () => {
     );
     await two(fill('a', 31, 60));
     await setting.world.run(THREE_ROUNDS_MS);
-    expect(await two(UPKEEP)).toBe('SELECT 3 a 60 0 0 1 b 0 60 0 0 c 0 60 0 0');
+    expect(await two(UPKEEP)).toBe('SELECT 3 a 60 0 0 1 b 60 60 0 0 c 60 60 0 0');
     await two('ALTER TABLE b RESET (autovacuum_enabled)', 'DROP TABLE c', fill('a', 61, 116));
     await setting.world.run(THREE_ROUNDS_MS);
     expect(await one(UPKEEP)).toBe('SELECT 2 a 60 56 0 1 b 60 0 0 1');
@@ -92,6 +92,6 @@ describe('automatic ANALYZE', () => {
     await one('CREATE TABLE b (id int REFERENCES a ON DELETE CASCADE, v int)', fill('b', 1, 5));
     await one('WITH gone AS (DELETE FROM a WHERE id < 3) SELECT 1');
     await setting.world.run(THREE_ROUNDS_MS);
-    expect(await two(UPKEEP)).toBe('SELECT 2 a 0 70 0 0 b 0 7 0 0');
+    expect(await two(UPKEEP)).toBe('SELECT 2 a 58 70 0 0 b 3 7 0 0');
   });
 });
