@@ -67,5 +67,11 @@ it('ranges are named after their tables, and those of a dropped table merge into
   await query('DROP TABLE tour');
   expect(await namesAfter(5000)).toEqual(['system and big', 'no tables', '"Later"']);
   expect(await namesAfter(60_000)).toEqual(['system and 2 tables']);
+  // Keeping the names current must not write to the log that the viewer is watching.
+  const lastIndex = (): number => must(node.store.inKeyOrder()[0]).raft.lastIndex;
+  await namesAfter(5000);
+  const before = lastIndex();
+  for (let i = 0; i < 5; i++) await namesAfter(1100);
+  expect(lastIndex()).toBe(before);
   expect(cluster.fatal).toEqual([]);
 });

@@ -21,8 +21,6 @@ import type { TimeZone } from '../../types/zones/time-zone.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { databaseSizeRows } from './database-sizes.ts';
-import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
-import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';
 import {
   allAbbreviations,
   allZones,
@@ -30,7 +28,7 @@ import {
   zoneByAbbreviation,
 } from '../../types/zones/zone-names.ts';
 import { LockView, advisoryObject } from './lock-view.ts';
-import { allNodes } from './peer-sessions.ts';
+import { allNodes, sessionVisibility } from './peer-sessions.ts';
 import type { SessionEncryption } from '../session-api.ts';
 import type {
   SessionContext,
@@ -109,10 +107,7 @@ function* preparedRows(ctx: Pick<SessionContext, 'prepared'>): Iterable<SystemRo
 
 /** Returns a predicate for whether the current user may see the activity of a role's sessions. */
 function canSeeSessionsOf({ settings, roles }: PrivilegeContext): (role: number) => boolean {
-  const { user } = settings.config;
-  const privileges = privilegesOfRole(roles, user.oid);
-  const seesAll = user.isSuperuser || privileges.hasPrivilegesOf(READ_ALL_STATS);
-  return (role) => seesAll || privileges.hasPrivilegesOf(role);
+  return sessionVisibility(roles, settings.config.user);
 }
 
 /** Returns the rows of `pg_stat_activity` for all nodes that respond in time. */

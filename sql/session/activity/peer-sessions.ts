@@ -5,7 +5,13 @@
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
-import { INITIAL_ROLES, ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import {
+  INITIAL_ROLES,
+  ROLES_ID,
+  READ_ALL_STATS,
+  SIGNAL_BACKEND,
+} from '../../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../../functions/eval-context.ts';
 import type { SessionEncryption } from '../session-api.ts';
 import type { KnownSession, SessionActivity } from './known-session.ts';
@@ -118,6 +124,16 @@ export async function allNodes(
 ): Promise<readonly NodeView[]> {
   const others = await shared.kv.peers.askPeers(QUESTIONS.sessions, {});
   return [localNodeView(shared), ...others];
+}
+
+/** Returns a predicate for whether `user` may see the activity of a role's sessions. */
+export function sessionVisibility(
+  roles: RolesDescriptor,
+  user: { readonly oid: number; readonly isSuperuser: boolean },
+): (role: number) => boolean {
+  const privileges = privilegesOfRole(roles, user.oid);
+  const seesAll = user.isSuperuser || privileges.hasPrivilegesOf(READ_ALL_STATS);
+  return (role) => seesAll || privileges.hasPrivilegesOf(role);
 }
 
 /** Returns the sessions of one node, or undefined if it does not respond in time. */

@@ -11,6 +11,9 @@ import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../../src/base
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { LockParty } from '../../../src/base/kv/lock-queue.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
+import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import { FIRST_DATABASE } from '../../functions/system/databases.ts';
+import { knownRoles } from '../login/login.ts';
 import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
@@ -18,8 +21,7 @@ import type { NodeDatabases } from '../node/node-databases.ts';
 import type { ClusterScans } from '../stats/cluster-scans.ts';
 import { clusterScans } from '../stats/cluster-scans.ts';
 import type { KnownSession } from './known-session.ts';
-import type { ReportedSession } from './peer-sessions.ts';
-import { allNodes } from './peer-sessions.ts';
+import { allNodes, sessionVisibility } from './peer-sessions.ts';
 import type { TableDirectory } from './table-directory.ts';
 import { TableDirectoryReader } from './table-directory.ts';
 import { formatRangeKey } from '../statements/range-statements.ts';
@@ -36,6 +38,14 @@ export interface KeyDescription {
   readonly table: string;
   /** The primary key values, such as `(7, north)`. Empty if the key is not that of a row. */
   readonly row: string;
+}
+
+export interface TransactionSession {
+  readonly txnIds: readonly string[];
+  readonly user: string;
+  readonly database: string;
+  readonly query: string | undefined;
+  readonly startMs: number;
 }
 
 export class SqlInspector {
@@ -70,10 +80,27 @@ export class SqlInspector {
     return this.#databases.first.sessions.get(pid);
   }
 
-  /** Returns the sessions that have a transaction, on all nodes that respond in time. */
-  async transactionSessions(): Promise<readonly ReportedSession[]> {
-    const nodes = await allNodes(this.#databases.first);
-    return nodes.flatMap(({ sessions }) => sessions).filter(({ lockIds }) => lockIds.length > 0);
+  /**
+   * Returns the sessions that have a transaction, on all nodes that respond in time. Statements are left out unless
+   * `pg_stat_activity` would show them to the session `viewerPid` of this node. Unlike a query of that view, this takes
+   * no snapshot, which would add an entry to the first range's log.
+   */
+  async transactionSessions(viewerPid: number): Promise<readonly TransactionSession[]> {
+    const shared = this.#databases.first;
+    const [roles, nodes] = await Promise.all([knownRoles(shared), allNodes(shared)]);
+    const viewer = shared.sessions.get(viewerPid)?.role();
+    if (viewer === undefined) return [];
+    const isShown = sessionVisibility(roles, viewer);
+    return nodes
+      .flatMap(({ sessions }) => sessions)
+      .filter(({ lockIds }) => lockIds.length > 0)
+      .map(({ lockIds, user, role, database = FIRST_DATABASE, query, transactionMs, queryMs }) => ({
+        txnIds: lockIds,
+        user,
+        database: databaseWithOid(roles, database)?.name ?? '',
+        query: isShown(role) ? query : undefined,
+        startMs: transactionMs ?? queryMs,
+      }));
   }
 
   /** Returns the lock waits on all nodes that respond in time. */

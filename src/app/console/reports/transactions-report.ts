@@ -17,27 +17,16 @@ export async function transactionsReport(
   viewer: Viewer,
   { inspector }: ReportPorts,
 ): Promise<TransactionsReport> {
-  const sessions = await inspector.transactionSessions();
-  const oldest = sessions
-    .toSorted((a, b) => (a.transactionMs ?? a.queryMs) - (b.transactionMs ?? b.queryMs))
-    .slice(0, OWNERS_MAX);
-  // SQL decides what the viewer may see. The text comes from the same answer as the ids, so that the two match.
-  const rows = await viewer.rows(
-    'Transactions',
-    `SELECT pid, datname, state IS NOT NULL FROM pg_stat_activity WHERE pid = ANY ('{${oldest.map(({ pid }) => pid).join()}}'::int[])`,
-  );
-  const byPid = new Map(rows?.map((row) => [Number(row[0]), row]));
+  const sessions = await inspector.transactionSessions(viewer.processId);
+  const oldest = sessions.toSorted((a, b) => a.startMs - b.startMs).slice(0, OWNERS_MAX);
   return {
-    owners: oldest.flatMap(({ pid, user, query, lockIds }) => {
-      const [, database, isShown] = byPid.get(pid) ?? [];
-      if (database === undefined) return [];
-      const shown = isShown === 't' ? query.slice(0, QUERY_SHOWN_MAX) : undefined;
-      return lockIds.map((id) => ({
+    owners: oldest.flatMap(({ txnIds, user, database, query }) =>
+      txnIds.map((id) => ({
         id: shortId(id as TxnId),
         user,
-        database: database ?? '',
-        query: shown,
-      }));
-    }),
+        database,
+        query: query?.slice(0, QUERY_SHOWN_MAX),
+      })),
+    ),
   };
 }
