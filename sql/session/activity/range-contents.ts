@@ -25,7 +25,7 @@ export class RangeContents {
   /** Names include the database unless only one database has tables. */
   readonly #namesDatabases: boolean;
 
-  constructor(databases: readonly DatabaseTables[]) {
+  constructor(databases: readonly Pick<DatabaseTables, 'database' | 'tables'>[]) {
     this.#tables = databases
       .flatMap(({ database: { name }, tables }) =>
         tables.map((table) => ({ database: name, table })),
