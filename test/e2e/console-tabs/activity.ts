@@ -26,6 +26,7 @@ export function testActivityTab(shared: () => SharedConsole): void {
     const byTable = tab.panel('Conflicts by table').getByRole('row', { name: `busy ${MARKUP}` });
     expect(await byTable.locator('[data-name=failures]').innerText()).toBe('1');
     await tab.panel('Errors').getByText('40001 serialization conflict').first().waitFor();
+    await tab.panel('Failing statements').getByText('40001').first().waitFor();
     await tab.panel('Conflicts by statement').getByText('WHERE owner = $1').waitFor();
   });
 

@@ -1,6 +1,6 @@
 /** Collects what is failing or waiting, as far as the viewer may see it. */
 import { LISTED_MAX } from '../bounds.ts';
-import type { ActivityReport, StatementConflicts, TableConflicts } from './activity-types.ts';
+import type { ActivityReport, FailingStatement, StatementConflicts, TableConflicts } from './activity-types.ts';
 import { busySessions } from './busy-sessions.ts';
 import { clientErrors } from './client-errors.ts';
 import type { ReportPorts } from './report.ts';
@@ -13,15 +13,36 @@ const CONFLICTS = `
   FROM pg_stat_conflicts LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
   WHERE queryid IS NOT NULL`;
 
+const FAILING = `
+  SELECT datname, rolname, left(query, 1024), last_sqlstate, failures, calls,
+    extract(epoch FROM clock_timestamp() - last_failure) * 1000
+  FROM pg_stat_queries LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
+  WHERE toplevel AND last_failure IS NOT NULL`;
+
 export async function activityReport(viewer: Viewer, ports: ReportPorts): Promise<ActivityReport> {
   const errors = await clientErrors(viewer, ports);
   const sessions = await busySessions(viewer, ports.inspector);
   const conflicts = ((await viewer.rows('Conflicts', CONFLICTS)) ?? []).map(conflictsOf);
+  const failing = ((await viewer.rows('Failing statements', FAILING)) ?? []).map(failingOf);
   return {
+    failing: notable(failing, (a, b) => b.failures - a.failures),
     errors: notable(errors, (a, b) => b.count - a.count),
     ...sessions,
     conflicts: notable(conflicts, worstFirst),
     conflictsByTable: notable(byTable(conflicts), worstFirst),
+  };
+}
+
+function failingOf([database, user, query, sqlState, ...numbers]: Row): FailingStatement {
+  const [failures = 0, calls = 0, lastMs = 0] = numbers.map(Number);
+  return {
+    query: query ?? '',
+    user: user ?? '',
+    database: database ?? '',
+    failures,
+    calls,
+    sqlState: sqlState ?? '',
+    lastMs: Math.max(0, Math.round(lastMs)),
   };
 }
 

@@ -3,6 +3,8 @@
 export interface ActivityReport {
   /** The most frequent and the most recent errors of the last hour. */
   readonly errors: readonly ClientErrors[];
+  /** The statements that have failed most often, and most recently. */
+  readonly failing: readonly FailingStatement[];
   /** The sessions that hold or wait for a contended lock, and the other ones that have been busy for longest. */
   readonly sessions: readonly BusySession[];
   /** The number of busy sessions that the viewer may see, including those that are not listed. */
@@ -23,6 +25,19 @@ export interface ClientErrors {
   readonly nodes: readonly number[];
   readonly count: number;
   /** The time since the last of them. */
+  readonly lastMs: number;
+}
+
+/** A row of `pg_stat_queries`. */
+export interface FailingStatement {
+  readonly query: string;
+  readonly user: string;
+  readonly database: string;
+  readonly failures: number;
+  /** Executions that succeeded. */
+  readonly calls: number;
+  /** The SQLSTATE of the last failure, and the time since then. */
+  readonly sqlState: string;
   readonly lastMs: number;
 }
 

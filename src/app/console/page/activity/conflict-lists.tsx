@@ -1,20 +1,21 @@
 /** Lists serialization conflicts by table and by statement. */
 import type { ActivityReport, TableConflicts } from '../../reports/activity-types.ts';
-import { formatMs, formatNumber } from '../parts/format.ts';
+import { formatNumber } from '../parts/format.ts';
 import type { Field } from '../parts/list.tsx';
 import { List } from '../parts/list.tsx';
+import { DATABASE, LAST, STATEMENT, USER } from './fields.tsx';
 
 const NONE = 'There have been no serialization conflicts.';
 
 const PLACE: readonly Field<TableConflicts>[] = [
   { name: 'table', text: ({ table }) => table || '(unknown)' },
-  { name: 'database', text: ({ database }) => database },
+  DATABASE,
 ];
 const COUNTS: readonly Field<TableConflicts>[] = [
   { name: 'failures', amount: ({ failures }) => failures, format: formatNumber },
   { name: 'retries', amount: ({ retries }) => retries, format: formatNumber },
   { name: 'waits', amount: ({ waits }) => waits, format: formatNumber },
-  { name: 'last', amount: ({ lastMs }) => -lastMs, format: (ms) => `${formatMs(-ms)} ago` },
+  LAST,
 ];
 
 export function ConflictLists({ activity }: { activity: ActivityReport }) {
@@ -40,13 +41,9 @@ export function ConflictLists({ activity }: { activity: ActivityReport }) {
         items={conflicts}
         sortBy="failures"
         fields={[
-          {
-            name: 'statement',
-            text: ({ query }) => query,
-            show: ({ query }) => <code>{query}</code>,
-          },
+          STATEMENT,
           ...PLACE,
-          { name: 'user', text: ({ user }) => user },
+          USER,
           ...COUNTS,
         ]}
       />

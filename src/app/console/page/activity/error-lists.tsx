@@ -1,28 +1,49 @@
-/** Lists the errors that clients have received. */
+/** Lists the errors that clients have received, and the statements that have failed. */
 import { ERROR_CLASSES, errorClassOf } from '../../../../base/error-classes.ts';
-import type { ActivityReport, ClientErrors } from '../../reports/activity-types.ts';
-import { formatMs, formatNumber } from '../parts/format.ts';
+import type { ActivityReport } from '../../reports/activity-types.ts';
+import { formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
+import { DATABASE, LAST, STATEMENT, USER } from './fields.tsx';
 
-export function ErrorLists({ activity: { errors } }: { activity: ActivityReport }) {
+export function ErrorLists({ activity: { errors, failing } }: { activity: ActivityReport }) {
   return (
-    <List
-      title="Errors in the last hour"
-      none="No client has received an error."
-      items={errors}
-      sortBy="count"
-      fields={[
-        { name: 'error', text: describe },
-        { name: 'user', text: ({ user }) => user },
-        { name: 'database', text: ({ database }) => database },
-        { name: 'nodes', show: ({ nodes }) => nodes.join(', ') },
-        { name: 'count', amount: ({ count }) => count, format: formatNumber },
-        { name: 'last', amount: ({ lastMs }) => -lastMs, format: (ms) => `${formatMs(-ms)} ago` },
-      ]}
-    />
+    <>
+      <List
+        title="Errors in the last hour"
+        none="No client has received an error."
+        items={errors}
+        sortBy="count"
+        fields={[
+          { name: 'error', text: ({ sqlState, isLogin }) => describe(sqlState) + (isLogin ? ', at login' : '') },
+          USER,
+          DATABASE,
+          { name: 'nodes', show: ({ nodes }) => nodes.join(', ') },
+          { name: 'count', amount: ({ count }) => count, format: formatNumber },
+          LAST,
+        ]}
+      />
+      {failing.length > 0 && (
+        <List
+          title="Failing statements"
+          none=""
+          note="The counts run from the start of each node, or from the last reset of the Statements tab."
+          items={failing}
+          sortBy="last"
+          fields={[
+            STATEMENT,
+            { name: 'last error', text: ({ sqlState }) => describe(sqlState) },
+            USER,
+            DATABASE,
+            { name: 'failures', amount: ({ failures }) => failures, format: formatNumber },
+            { name: 'successes', amount: ({ calls }) => calls, format: formatNumber },
+            LAST,
+          ]}
+        />
+      )}
+    </>
   );
 }
 
-function describe({ sqlState, isLogin }: ClientErrors): string {
-  return `${sqlState} ${ERROR_CLASSES[errorClassOf(sqlState)]}${isLogin ? ', at login' : ''}`;
+function describe(sqlState: string): string {
+  return `${sqlState} ${ERROR_CLASSES[errorClassOf(sqlState)]}`;
 }

@@ -9,6 +9,7 @@ import type {
 import { formatMs, formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import type { Contended } from './contention.ts';
+import { DATABASE, USER } from './fields.tsx';
 
 interface Props {
   readonly activity: ActivityReport;
@@ -83,8 +84,8 @@ export function SessionList({ activity: { sessions, busyCount }, onSignal }: Pro
           text: ({ activity }) => activity?.query ?? '',
           show: ({ activity }) => <code>{activity?.query}</code>,
         },
-        { name: 'user', text: ({ user }) => user },
-        { name: 'database', text: ({ database }) => database },
+        USER,
+        DATABASE,
         { name: 'application', text: ({ activity }) => activity?.application ?? '' },
         { name: 'session', text: ({ pid, node }) => `${pid} on node ${node}` },
         { name: 'state', text: stateOf },
