@@ -37,7 +37,8 @@ export async function runConsoleCommand(plan: ConsoleFlags): Promise<number> {
     const workload = new HotKeys(ROWS);
     await load(cluster.target, workload, plan.ranges);
     const viewer = await Viewer.open(httpPort);
-    for (const view of VIEWS) await viewer.whileViewing(view, () => sleep(SETTLE_MS / 2));
+    for (const view of VIEWS)
+      await viewer.whileViewing(view, () => sleep(SETTLE_MS / VIEWS.length));
     const atRest = await measureAlternately(viewer, ROUNDS_AT_REST, {
       run: () => busyShare(httpPort, plan.seconds * 1000),
       costOf: (viewed, alone) => viewed - alone,
@@ -94,17 +95,17 @@ async function measureAlternately(
   rounds: number,
   { run, costOf }: CostMeasurement,
 ): Promise<ReadonlyMap<View, Estimate>> {
-  const costs: Record<View, number[]> = { live: [], operate: [] };
+  const costs = new Map(VIEWS.map((view): [View, number[]] => [view, []]));
   let before = await run();
   for (let round = 0; round < rounds; round++) {
-    const live = await viewer.whileViewing('live', run);
-    const operate = await viewer.whileViewing('operate', run);
-    const after = await run();
-    costs.live.push(costOf(live, (before + after) / 2));
-    costs.operate.push(costOf(operate, (before + after) / 2));
-    before = after;
+    for (const [view, ofView] of costs) {
+      const viewed = await viewer.whileViewing(view, run);
+      const after = await run();
+      ofView.push(costOf(viewed, (before + after) / 2));
+      before = after;
+    }
   }
-  return new Map(VIEWS.map((view) => [view, estimateOf(costs[view])]));
+  return new Map(Array.from(costs, ([view, ofView]) => [view, estimateOf(ofView)]));
 }
 
 function printCosts(costs: ReadonlyMap<View, Estimate>, ofWhat: string): void {

@@ -4,15 +4,15 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/errors.ts';
-import type { InSession, SessionAnswer } from '../../src/app/console/api.ts';
+import type { InSession, ReportRequest, SessionAnswer } from '../../src/app/console/api.ts';
 
-export const VIEWS = ['live', 'operate'] as const;
+export const VIEWS = ['live', 'health', 'data', 'statements', 'activity', 'backups'] as const;
 export type View = (typeof VIEWS)[number];
 
 interface Poll {
   readonly route: string;
   readonly everyMs: number;
-  readonly body?: InSession;
+  readonly body?: InSession & ReportRequest;
 }
 
 export class Viewer {
@@ -27,12 +27,19 @@ export class Viewer {
 
   private constructor(httpPort: number, session: InSession) {
     this.#httpPort = httpPort;
+    const report = (name: ReportRequest['name'], everyMs: number): Poll => {
+      return { route: 'session/report', everyMs, body: { ...session, name } };
+    };
     this.#polls = {
       live: [{ route: 'picture', everyMs: 500 }],
-      operate: [
-        { route: 'figures', everyMs: 1000 },
-        { route: 'session/activity', everyMs: 2000, body: session },
+      health: [
+        { route: 'figures', everyMs: 2000 },
+        { route: 'history', everyMs: 5000 },
       ],
+      data: [report('data', 5000)],
+      statements: [report('statements', 5000)],
+      activity: [report('activity', 2000)],
+      backups: [report('backups', 2000)],
     };
   }
 

@@ -162,6 +162,9 @@ describe('quorate demo', () => {
       ranges: [{ rangeId: 1, tables: [] }, { tables: [] }],
     });
     expect(watcher.code).toBe(0);
+    await quorate('sql', '--data', dir, '-c', 'DO $$ BEGIN RAISE serialization_failure; END $$');
+    const examined = await quorate('doctor', '--url', url('watcher'));
+    expect(examined.stdout).toMatch(/1 request failed in the last 15 min \(40001/);
     const plain = await quorate('doctor', '--url', url('plain'));
     expect(plain).toMatchObject({ code: 1, stdout: expect.stringMatching(/^unknown: /) });
     expect(plain.stderr).toContain('GRANT pg_monitor');

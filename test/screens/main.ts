@@ -7,14 +7,15 @@ import type { ConsolePage } from '../support/demo-console.ts';
 import { DemoConsole } from '../support/demo-console.ts';
 import { ROOT } from '../support/project-root.ts';
 
-const ACCOUNTS = 2000;
-/** Long enough to fill the plot with the shortest time window. */
-const LOAD_MS = 28_000;
+const ORDERS = 20_000;
+const CUSTOMERS = 2000;
+/** The load runs for this long before a disk is slowed, and for as long afterward. */
+const PHASE_MS = 100_000;
 
-async function shoot({ page }: ConsolePage, name: string): Promise<void> {
+async function shoot({ page }: ConsolePage, name: string, fullPage = true): Promise<void> {
   const file = path.join(ROOT, 'docs', 'screens', `${name}.png`);
   await page.mouse.move(0, 0);
-  await page.screenshot({ path: file, fullPage: true });
+  await page.screenshot({ path: file, fullPage });
   console.log(path.relative(ROOT, file));
 }
 
@@ -31,28 +32,43 @@ async function playTour(demo: DemoConsole): Promise<void> {
   await tab.press('Close');
 }
 
+/** Runs an application that lacks an index, and slows one node's disk halfway through. */
 async function operate(demo: DemoConsole): Promise<void> {
-  const tab = await demo.open({ colorScheme: 'light', viewport: { width: 1200, height: 600 } });
-  await tab.ask('CREATE TABLE accounts (id int PRIMARY KEY, money int)');
-  await tab.ask(`INSERT INTO accounts SELECT generate_series(1, ${ACCOUNTS}), 100`);
-  await tab.ask(`ALTER TABLE accounts SPLIT AT VALUES (1), (${ACCOUNTS / 2})`);
-  await tab.ask('BEGIN; UPDATE accounts SET money = 0 WHERE id = 1');
-  await tab.send('UPDATE accounts SET money = money + 5 WHERE id = 1', 2);
+  const tab = await demo.open({ colorScheme: 'light', viewport: { width: 1200, height: 760 } });
+  await tab.ask('CREATE TABLE orders (id serial PRIMARY KEY, customer int, total numeric)');
+  await tab.ask(
+    `INSERT INTO orders (customer, total) SELECT n % ${CUSTOMERS}, 10 FROM generate_series(1, ${ORDERS}) n`,
+  );
+  await runLoad(demo);
+  await tab.page.request.post(`${demo.origin}/console/api/fault`, {
+    data: { kind: 'disk', node: 2, delayMs: 120 },
+  });
   await tab.go('Health');
-  const endMs = performance.now() + LOAD_MS;
+  await runLoad(demo);
+  await shoot(tab, 'health', false);
+  await tab.go('Statements');
+  await tab.page.getByText('CREATE INDEX ON').first().waitFor();
+  await shoot(tab, 'statements', false);
+  await tab.go('Live');
+  await tab.press('Clear all faults');
+  await tab.ask('DROP TABLE orders');
+  await tab.page.close();
+}
+
+async function runLoad(demo: DemoConsole): Promise<void> {
+  const endMs = performance.now() + PHASE_MS;
+  const upTo = (max: number): number => Math.floor(Math.random() * max);
   await Promise.all(
     [1, 2, 3].map(async (node) => {
       const client = await demo.connect(node);
-      const anyId = (): number => 2 + Math.floor(Math.random() * (ACCOUNTS - 1));
       while (performance.now() < endMs) {
-        await client.query(`UPDATE accounts SET money = money + 1 WHERE id = ${anyId()}`);
-        await client.query(`SELECT money FROM accounts WHERE id = ${anyId()}`);
+        await client.query(`SELECT sum(total) FROM orders WHERE customer = ${upTo(CUSTOMERS)}`);
+        await client.query(`SELECT * FROM orders WHERE id = ${upTo(ORDERS)}`);
+        await client.query(`UPDATE orders SET total = total + 1 WHERE id = ${upTo(ORDERS)}`);
       }
       client.close();
     }),
   );
-  await shoot(tab, 'operate');
-  await tab.page.close();
 }
 
 const demo = await DemoConsole.start();

@@ -1,6 +1,11 @@
 /** Collects what is failing or waiting, as far as the viewer may see it. */
 import { LISTED_MAX } from '../bounds.ts';
-import type { ActivityReport, FailingStatement, StatementConflicts, TableConflicts } from './activity-types.ts';
+import type {
+  ActivityReport,
+  FailingStatement,
+  StatementConflicts,
+  TableConflicts,
+} from './activity-types.ts';
 import { busySessions } from './busy-sessions.ts';
 import { clientErrors } from './client-errors.ts';
 import type { ReportPorts } from './report.ts';

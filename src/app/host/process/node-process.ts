@@ -147,11 +147,10 @@ export async function runNode(started: NodeProcess): Promise<number> {
     return undefined;
   });
   if (opened === undefined) return FATAL_ERROR;
-  const { node, sessions } = opened;
+  const { node, sessions, recorder } = opened;
   const passwords = new PasswordStretcher(nodeClock);
   const stretch: StretchPassword = (...hashed) => passwords.stretch(...hashed);
   const { consoleSql = demo === undefined ? 'password' : 'trust' } = config.settings;
-  const recorder = new MetricsRecorder(node);
   const own = new NodeConsole({
     node,
     recorder,
@@ -277,16 +276,22 @@ interface ProcessServices {
   readonly flushAnswers: () => void;
 }
 
+interface OpenedNode {
+  node: QuorateNode;
+  sessions: SqlSessionFactory;
+  recorder: MetricsRecorder;
+}
+
 async function openNode(
   started: NodeProcess,
   watched: { readonly log: Logger; readonly counters: Counters },
   surroundings: ProcessServices,
-): Promise<{ readonly node: QuorateNode; readonly sessions: SqlSessionFactory }> {
+): Promise<OpenedNode> {
   const { certificates, known, repair, onFatal, faulty } = surroundings;
   await repair.begin();
   const { config, dir, lockedMs, rules, admission } = started;
   const { log } = watched;
-  const opened: { node?: QuorateNode; sessions?: SqlSessionFactory } = {};
+  const opened: Partial<OpenedNode> = {};
   const clock = faulty?.clock(nodeClock) ?? nodeClock;
   const env = { clock, random: nodeRandom, scheduler: nodeScheduler, ...watched };
   const peers = config.members.map(({ id, host, peerPort }) => ({
@@ -359,7 +364,7 @@ async function openNode(
         memory,
         nodeStatus: () => {
           opened.node?.measurePeers();
-          const status = opened.node?.status();
+          const status = opened.recorder?.status();
           return status && { nodeId: status.nodeId, json: JSON.stringify(status) };
         },
         clientRules: {
@@ -395,8 +400,9 @@ async function openNode(
     await files.check();
     const node = await QuorateNode.open(config, ports);
     opened.node = node;
+    opened.recorder = new MetricsRecorder(node);
     files.scrubInBackground(onFatal);
-    return { node, sessions: must(opened.sessions) };
+    return { node, sessions: must(opened.sessions), recorder: opened.recorder };
   } catch (error) {
     if (repair.scheduleRepair(error)) {
       // If the node was already assembled, parts of it may be running. Only exiting the process stops them.

@@ -40,12 +40,7 @@ export function ConflictLists({ activity }: { activity: ActivityReport }) {
         note="Another transaction changed what these statements had read. An index on their conditions often avoids that."
         items={conflicts}
         sortBy="failures"
-        fields={[
-          STATEMENT,
-          ...PLACE,
-          USER,
-          ...COUNTS,
-        ]}
+        fields={[STATEMENT, ...PLACE, USER, ...COUNTS]}
       />
     </>
   );

@@ -14,7 +14,10 @@ export function ErrorLists({ activity: { errors, failing } }: { activity: Activi
         items={errors}
         sortBy="count"
         fields={[
-          { name: 'error', text: ({ sqlState, isLogin }) => describe(sqlState) + (isLogin ? ', at login' : '') },
+          {
+            name: 'error',
+            text: ({ sqlState, isLogin }) => describe(sqlState) + (isLogin ? ', at login' : ''),
+          },
           USER,
           DATABASE,
           { name: 'nodes', show: ({ nodes }) => nodes.join(', ') },
