@@ -36,6 +36,7 @@ export class Portal {
   isDone = false;
   /** The plan, if the portal has run to completion on a single-row route. */
   pointPlan: Plan | undefined;
+  onClose: (() => void) | undefined;
 
   constructor(
     name: string,
@@ -70,5 +71,6 @@ export class Portal {
     this.cursor = undefined;
     this.rows?.close();
     this.rows = undefined;
+    this.onClose?.();
   }
 }

@@ -96,18 +96,20 @@ export class StatementEntry implements StatementIdentity {
     return this.#current;
   }
 
-  /** Replaces the plan. The suggestions for the previous plan no longer apply. */
   setPlan(outline: PlanOutline, nowMs: number): void {
     const changedMs = this.#plan === undefined ? undefined : nowMs;
     // The text is copied, because a slice would keep the whole string in memory.
     const text = Buffer.from(outline.text().slice(0, PLAN_LENGTH_MAX)).toString();
     this.#plan = { text, changedMs };
     this.planSignature = outline.signature;
+  }
+
+  dropSuggestions(): void {
     this.#suggestions = undefined;
   }
 
-  /** Asks the scans of an execution that took `ms` for the indexes that they lack. */
-  noteScans(sites: NonNullable<ScanTally['sites']>, ms: number): void {
+  /** Asks the scans of an execution that took `ms` for the indexes that they lack. Returns false if there are none. */
+  noteScans(sites: NonNullable<ScanTally['sites']>, ms: number): boolean {
     const counted = new Set<Suggestion>();
     for (const [site, counts] of sites) {
       const { indexes = [], rowsNeeded = 0 } = site.advise(counts) ?? {};
@@ -115,14 +117,15 @@ export class StatementEntry implements StatementIdentity {
         const suggestion = this.#suggestionOf(index);
         suggestion.rowsRead += counts.read;
         suggestion.rowsNeeded += Math.ceil(rowsNeeded);
+        suggestion.lastMs = this.#lastMs;
         counted.add(suggestion);
       }
     }
     for (const suggestion of counted) {
       suggestion.executions++;
       suggestion.ms += ms;
-      suggestion.lastMs = this.#lastMs;
     }
+    return counted.size > 0;
   }
 
   /** Returns the time spent in total and in the recent window, and the number of executions. */

@@ -14,7 +14,7 @@ import { plannedOf } from '../../parser/planned-statement.ts';
 const TEXT_MAX = 16 * 1024;
 /** An INSERT without parameters is cut sooner, because a long one is a list of rows and is never sent again. */
 const LITERAL_INSERT_MAX = 2048;
-/** Size of the caches of short texts and of their words. */
+/** Size of the caches of short texts, as written and without their constants. */
 const KNOWN_MAX = 2048;
 const KNOWN_TEXT_MAX = 2048;
 
@@ -29,7 +29,7 @@ export interface StatementName {
 export class StatementNames {
   readonly #byOwner = new WeakMap<Plan | ParsedStatement, StatementName>();
   readonly #byText = new LruCache<string, StatementName>(KNOWN_MAX);
-  readonly #byWords = new LruCache<string, StatementName>(KNOWN_MAX);
+  readonly #byShown = new LruCache<string, StatementName>(KNOWN_MAX);
 
   /** Returns the name of a statement of `text`. Without `parsed`, the text is a single query or change. */
   of(text: string, parsed: ParsedStatement | undefined, ran: Plan | undefined): StatementName {
@@ -56,7 +56,7 @@ export class StatementNames {
   }
 
   #named({ words, shown }: StatementShape): StatementName {
-    const known = this.#byWords.get(words);
+    const known = this.#byShown.get(shown);
     if (known !== undefined) return known;
     // A list of values or of rows counts as the same statement, whatever its length.
     const general = words
@@ -66,7 +66,7 @@ export class StatementNames {
     const id = md5Hex(Buffer.from(general, 'utf8')).slice(0, 16);
     // The text is copied, because a slice would keep the whole client message in memory.
     const name = { id, text: Buffer.from(shown.slice(0, TEXT_MAX)).toString(), slot: 0 };
-    if (Math.max(words.length, shown.length) <= KNOWN_TEXT_MAX) this.#byWords.set(words, name);
+    if (shown.length <= KNOWN_TEXT_MAX) this.#byShown.set(name.text, name);
     return name;
   }
 }

@@ -20,21 +20,14 @@ interface TrackerContext {
   readonly shared: Pick<SharedState, 'catalogCache' | 'env' | 'statementCounts'>;
 }
 
-/** What a portal has done before it was suspended at its row limit. */
-interface Suspended {
-  readonly ms: number;
-  readonly rows: number;
-  readonly tally: ScanTally;
-  readonly plan: Plan | undefined;
-}
-
 /** The end of a batch, and one statement's share of its time. */
 interface BatchTime {
   readonly nowMs: number;
   readonly ms: number;
 }
 
-const suspended = new WeakMap<Portal, Suspended>();
+/** For each portal that is suspended at its row limit, the tracker that keeps its measurements, and since when. */
+const suspended = new WeakMap<Portal, { readonly keeper: StatementTracker; readonly sinceMs: number }>();
 
 export class StatementTracker {
   readonly #ctx: TrackerContext;
@@ -82,29 +75,39 @@ export class StatementTracker {
     if (this.#isOpen) this.#plan = plan;
   }
 
-  /** Sets the measurements aside until the portal continues. */
+  /** Sets the measurements aside until the portal continues. If it is closed instead, it is counted then. */
   suspend(portal: Portal, rows: number): void {
     if (!this.#isOpen) return;
-    const ms = this.#ctx.shared.env.clock.monotonicMs() - this.#startMs;
-    suspended.set(portal, {
-      ms,
-      rows: this.#earlierRows + rows,
-      tally: this.#tally,
-      plan: this.#plan,
-    });
-    this.#tally = new ScanTally();
-    this.discard();
+    this.#earlierRows += rows;
+    const keeper = new StatementTracker(this.#ctx);
+    keeper.#takeOver(this, 0);
+    suspended.set(portal, { keeper, sinceMs: this.#ctx.shared.env.clock.monotonicMs() });
+    portal.onClose = () => {
+      const closing = new StatementTracker(this.#ctx);
+      closing.resume(portal);
+      closing.finish(0);
+    };
   }
 
-  /** Continues the measurements of a suspended portal. Call it after `begin`. */
+  /** Continues the measurements of a portal, if it is suspended. */
   resume(portal: Portal): void {
-    const before = suspended.get(portal);
-    if (before === undefined || !this.#isOpen) return;
+    const paused = suspended.get(portal);
+    if (paused === undefined) return;
     suspended.delete(portal);
-    this.#startMs -= before.ms;
-    this.#earlierRows = before.rows;
-    this.#tally = before.tally;
-    this.#plan = before.plan;
+    this.#takeOver(paused.keeper, this.#ctx.shared.env.clock.monotonicMs() - paused.sinceMs);
+  }
+
+  /** Moves the open statement of `other` to this tracker, and leaves `pausedMs` out of its time. */
+  #takeOver(other: StatementTracker, pausedMs: number): void {
+    [this.#tally, other.#tally] = [other.#tally, this.#tally];
+    this.#isOpen = true;
+    this.#text = other.#text;
+    this.#parsed = other.#parsed;
+    this.#plan = other.#plan;
+    this.#user = other.#user;
+    this.#startMs = other.#startMs + pausedMs;
+    this.#earlierRows = other.#earlierRows;
+    other.discard();
   }
 
   /** Counts the statement, which has returned or changed `rows` rows. */
@@ -172,10 +175,9 @@ export class StatementTracker {
     this.discard();
     const isReplanned = outline !== undefined && outline.signature !== entry.planSignature;
     if (isReplanned) entry.setPlan(outline, nowMs);
-    const hasScanned = sites !== undefined && rows >= SCAN_ROWS_MIN;
-    if (hasScanned) entry.noteScans(sites, ms);
-    if (isReplanned || hasScanned || entry.chargedBytes === 0)
-      this.#ctx.shared.statementCounts.charge(entry);
+    const lacksIndex = sites !== undefined && rows >= SCAN_ROWS_MIN && entry.noteScans(sites, ms);
+    if (isReplanned && !lacksIndex) entry.dropSuggestions();
+    if (isReplanned || lacksIndex || entry.chargedBytes === 0) this.#ctx.shared.statementCounts.charge(entry);
   }
 }
 

@@ -15,6 +15,8 @@ import {
 import { StatementStats } from '../../../../sql/session/stats/statement-stats.ts';
 import type { Cluster } from '../../../../src/testing/index.ts';
 import { createCluster } from '../../../../src/testing/index.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
+import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 const MINUTE = 60_000;
 
@@ -74,6 +76,29 @@ describe("a node's statement statistics", () => {
     const older = forOlderRelease(stats.report('all'));
     expect(older.statements).toMatchObject([{ text: 'SELECT a', calls: 2, totalMs: 4, spread: 2 }]);
     expect(spreadOf(fromOlderRelease(older).entries[0]!.total)).toBe(2);
+  });
+});
+
+describe("a session's statement statistics", () => {
+  it('count a portal once, whether it is read to its end or closed early, and a failed Parse', async () => {
+    const session = await makeHarness().open();
+    await session.parse('s', 'SELECT i FROM generate_series(1, 5) i', []);
+    for (const fetches of [3, 1]) {
+      await session.bind('', 's', []);
+      for (let i = 0; i < fetches; i++) await session.execute('', 2, false, new CollectingSink());
+      await session.sync();
+    }
+    await expect(async () => session.parse('', 'TABLE missing', [])).rejects.toThrow();
+    const counts = 'SELECT calls, rows, failures, last_sqlstate FROM pg_stat_queries ORDER BY query';
+    expect(await linesOf(session, counts)).toEqual(['2|7|0|NULL', '0|0|1|42P01']);
+  });
+
+  it('are turned off for all roles by a default', async () => {
+    const harness = makeHarness();
+    const admin = await harness.open();
+    await linesOf(admin, `ALTER ROLE ALL SET pg_stat_statements.track = 'none'`);
+    await linesOf(await harness.open(), 'SELECT 1');
+    expect(await linesOf(admin, `SELECT count(*) FROM pg_stat_queries WHERE query ^@ 'SELECT'`)).toEqual(['0']);
   });
 });
 
