@@ -3,6 +3,8 @@
  *
  *   node dist/bench/inprocess/main.js [SCRIPT ...] [--seconds N] [--clients N] [--nodes N] [--table-mib N]
  *
+ * `--statement-stats` prints instead the ratio of the times with and without statement statistics.
+ *
  * It is most useful with `--cpu-prof`. With a small memtable (`--table-mib`), the loaded rows are read from the storage
  * engine.
  */
@@ -19,6 +21,7 @@ interface Step {
 }
 
 const WINDOWS = 10;
+const RATIO_ROUNDS = 100;
 const SCALE = 10;
 const ACCOUNTS = 10_000 * SCALE;
 const accountUpdate: Step = {
@@ -183,6 +186,7 @@ const { values, positionals } = parseArgs({
     clients: { type: 'string', default: '16' },
     nodes: { type: 'string', default: '3' },
     at: { type: 'string' },
+    'statement-stats': { type: 'boolean' },
     'table-mib': { type: 'string', default: '1024' },
   },
 });
@@ -221,6 +225,28 @@ for (let i = 0; i < Number(values.clients); i++) {
   await client.open();
   clients.push(client);
 }
+/** Alternates short windows with and without statistics, and returns the median ratio of their times. */
+async function statisticsRatio(
+  script: readonly Step[],
+  measure: (seconds: number) => Promise<number>,
+): Promise<number> {
+  const cost = async (track: string): Promise<number> => {
+    await Promise.all(clients.map((client) => client.stop()));
+    await Promise.all(
+      clients.map((client) => client.query(`SET pg_stat_statements.track = ${track}`)),
+    );
+    for (const client of clients) client.run(script);
+    return measure(Number(values.seconds) / RATIO_ROUNDS);
+  };
+  const ratios: number[] = [];
+  for (let i = 0; i < RATIO_ROUNDS; i++) {
+    const before = await cost('none');
+    const tracked = (await cost('top')) + (await cost('top'));
+    ratios.push(tracked / (before + (await cost('none'))));
+  }
+  return ratios.sort((a, b) => a - b)[RATIO_ROUNDS >> 1] ?? NaN;
+}
+
 for (const name of positionals.length > 0 ? positionals : Object.keys(SCRIPTS)) {
   const script = SCRIPTS[name];
   if (script === undefined) throw new Error(`unknown script "${name}"`);
@@ -234,6 +260,13 @@ for (const name of positionals.length > 0 ? positionals : Object.keys(SCRIPTS)) 
   };
   for (const client of clients) client.run(script);
   await measure(Number(values.seconds));
+  if (values['statement-stats'] === true) {
+    process.stdout.write(
+      `${name.padEnd(6)} ${(await statisticsRatio(script, measure)).toFixed(3)}\n`,
+    );
+    await Promise.all(clients.map((client) => client.stop()));
+    continue;
+  }
   // Report the fastest of several windows, because other load on the machine can only make a window slower.
   const windows: number[] = [];
   for (let i = 0; i < WINDOWS; i++) windows.push(await measure(Number(values.seconds) / WINDOWS));

@@ -173,6 +173,15 @@ const CONSOLE_FLAGS = {
 
 export type ConsoleFlags = FlagValues<typeof CONSOLE_FLAGS>;
 
+const STATEMENT_STATS_FLAGS = {
+  clients: integer('Number of sessions.', 15),
+  seconds: integer('Length of each measurement.', 1),
+  repetitions: integer('Number of repetitions, of four measurements each.', 12),
+  ...portFlags(65_535),
+} as const satisfies Flags;
+
+export type StatementStatsFlags = FlagValues<typeof STATEMENT_STATS_FLAGS>;
+
 const PLACEMENT_FLAGS = {
   rows: integer('Number of rows to load.', 1_000_000),
   clients: integer('Number of sessions.', 48),
@@ -371,6 +380,16 @@ export const BENCH: CommandDefinition = {
       flags: CONSOLE_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/console/console-command.ts')).runConsoleCommand(flags),
+    }),
+    command({
+      name: 'statement-stats',
+      summary: 'Measure the cost of collecting statement statistics',
+      examples: ['bench statement-stats --repetitions 30'],
+      flags: STATEMENT_STATS_FLAGS,
+      run: async ({ flags }) =>
+        (
+          await import('../../../bench/statement-stats/statement-stats-command.ts')
+        ).runStatementStatsCommand(flags),
     }),
     command({
       name: 'embedded',
