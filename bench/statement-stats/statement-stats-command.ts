@@ -95,8 +95,7 @@ async function ratiosOf(
 async function cpuMsOf(target: Target): Promise<number> {
   const nodes = await target.observe();
   return nodes.reduce(
-    (sum, { counters }) =>
-      sum + (counters['cpuUserMs'] ?? NaN) + (counters['cpuSystemMs'] ?? NaN),
+    (sum, { counters }) => sum + (counters['cpuUserMs'] ?? NaN) + (counters['cpuSystemMs'] ?? NaN),
     0,
   );
 }

@@ -12,7 +12,17 @@ import type {
   StatementStatsFilter,
 } from './statement-stats.ts';
 
-export type StatsContext = SessionWith<'shared.kv' | 'shared.statementCounts'>;
+export type StatsContext = SessionWith<
+  'options' | 'shared.env' | 'shared.kv' | 'shared.statementCounts'
+>;
+
+/**
+ * Consoles poll, and collecting thousands of statements is expensive. They therefore share a large result for a time
+ * that is about 100 times what collecting it took. Other sessions always get current numbers.
+ */
+const SHARED_FROM_ENTRIES = 500;
+const SHARED_MS_PER_ENTRY = 3;
+const SHARED_MS_MAX = 30_000;
 
 interface NodeAnswer {
   readonly node: NodeId;
@@ -40,16 +50,33 @@ export function statsOfNodes(
 export async function clusterStatements(
   ctx: StatsContext,
   selection: StatementSelection,
-): Promise<Iterable<ReportedStatement>> {
+): Promise<readonly ReportedStatement[]> {
+  const { statementCounts, env } = ctx.shared;
+  const mayShare = selection === 'all' && ctx.options.isUntracked?.() === true;
+  if (mayShare && statementCounts.consoleSnapshot !== undefined)
+    return statementCounts.consoleSnapshot;
+  const nodes = await statsOfNodes(ctx, selection);
+  const all = sumOfNodes(nodes);
+  const count = nodes.reduce((sum, { stats }) => sum + (stats?.entries.length ?? 0), 0);
+  if (mayShare && count >= SHARED_FROM_ENTRIES) {
+    statementCounts.consoleSnapshot = all;
+    env.scheduler.after(Math.min(count * SHARED_MS_PER_ENTRY, SHARED_MS_MAX), () => {
+      statementCounts.consoleSnapshot = undefined;
+    });
+  }
+  return all;
+}
+
+function sumOfNodes(nodes: readonly NodeAnswer[]): readonly ReportedStatement[] {
   const sums = new Map<string, ReportedStatement>();
-  for (const { stats } of await statsOfNodes(ctx, selection)) {
+  for (const { stats } of nodes) {
     for (const each of stats?.entries ?? []) {
       const key = keyOf(each);
       const sum = sums.get(key);
       sums.set(key, sum === undefined ? each : merged(sum, each));
     }
   }
-  return sums.values();
+  return [...sums.values()];
 }
 
 /** The plan is that of the node on which the statement ran last. */

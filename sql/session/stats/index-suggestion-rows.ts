@@ -14,8 +14,9 @@ import type { SessionWith } from '../state/session-context.ts';
 import { clusterStatements } from './cluster-statements.ts';
 import type { Suggestion } from './statement-entry.ts';
 import { queryIdOf } from './statement-stats-rows.ts';
+import type { StatsContext } from './cluster-statements.ts';
 
-type Context = SessionWith<'signal' | 'shared.databases' | 'shared.kv' | 'shared.statementCounts'>;
+type Context = StatsContext & SessionWith<'signal' | 'shared.databases'>;
 type Tables = (id: number) => Promise<TableDescriptor | undefined>;
 
 /** Returns one row for each statement and index, for the roles for which `isSeen` returns true. */

@@ -99,7 +99,7 @@ export async function statementStatsRows(
   [showsText]: readonly Datum[],
   isSeen: (role: number) => boolean,
 ): Promise<Iterable<SystemRow>> {
-  const all = [...(await clusterStatements(ctx, 'all'))].filter(({ total }) => total.calls > 0);
+  const all = (await clusterStatements(ctx, 'all')).filter(({ total }) => total.calls > 0);
   return all.map(({ user, database, id, text, isNested, total }): SystemRow => {
     const query = isSeen(user) ? text : HIDDEN;
     return {

@@ -35,6 +35,8 @@ export interface StatementStatsFilter {
 
 export class StatementStats {
   readonly names = new StatementNames();
+  /** The cluster's statistics as a console last collected them, while they may be reused. */
+  consoleSnapshot: readonly ReportedStatement[] | undefined;
   readonly #clock: SessionEnv['clock'];
   readonly #bytesMax: number;
   #entries: StatementEntry[] = [];
@@ -93,6 +95,7 @@ export class StatementStats {
       (id ?? each.id) === each.id &&
       (database ?? each.database) === each.database;
     this.#keepOnly(this.#entries.filter((each) => !isMeant(each)));
+    this.consoleSnapshot = undefined;
     if ((user ?? database ?? id ?? null) !== null) return;
     this.#dropCount = 0;
     this.#resetMs = this.#clock.wallMs();

@@ -27,7 +27,10 @@ interface BatchTime {
 }
 
 /** For each portal that is suspended at its row limit, the tracker that keeps its measurements, and since when. */
-const suspended = new WeakMap<Portal, { readonly keeper: StatementTracker; readonly sinceMs: number }>();
+const suspended = new WeakMap<
+  Portal,
+  { readonly keeper: StatementTracker; readonly sinceMs: number }
+>();
 
 export class StatementTracker {
   readonly #ctx: TrackerContext;
@@ -177,7 +180,8 @@ export class StatementTracker {
     if (isReplanned) entry.setPlan(outline, nowMs);
     const lacksIndex = sites !== undefined && rows >= SCAN_ROWS_MIN && entry.noteScans(sites, ms);
     if (isReplanned && !lacksIndex) entry.dropSuggestions();
-    if (isReplanned || lacksIndex || entry.chargedBytes === 0) this.#ctx.shared.statementCounts.charge(entry);
+    if (isReplanned || lacksIndex || entry.chargedBytes === 0)
+      this.#ctx.shared.statementCounts.charge(entry);
   }
 }
 

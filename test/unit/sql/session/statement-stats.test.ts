@@ -17,6 +17,8 @@ import type { Cluster } from '../../../../src/testing/index.ts';
 import { createCluster } from '../../../../src/testing/index.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
+import { clusterStatements } from '../../../../sql/session/stats/cluster-statements.ts';
+import type { StatsContext } from '../../../../sql/session/stats/cluster-statements.ts';
 
 const MINUTE = 60_000;
 
@@ -69,6 +71,29 @@ describe("a node's statement statistics", () => {
     expect(found('SELECT slow_now')?.total.calls).toBe(1);
   });
 
+  it('lets consoles share a large result until it expires or is reset', async () => {
+    const { stats, ran } = nodeStats();
+    const timers: (() => void)[] = [];
+    const scheduler = { after: (_ms: number, fn: () => void) => timers.push(fn) };
+    const shared = {
+      statementCounts: stats,
+      env: { scheduler },
+      kv: { nodeId: 1, nodes: () => [] },
+    };
+    const countFor = async (isConsole: boolean): Promise<number> => {
+      const ctx = { shared, options: { isUntracked: () => isConsole } };
+      return (await clusterStatements(ctx as unknown as StatsContext, 'all')).length;
+    };
+    for (let i = 0; i < 500; i++) ran(`SELECT c${i}`, 1);
+    await countFor(true);
+    ran('SELECT later', 1);
+    expect([await countFor(true), await countFor(false)]).toEqual([500, 501]);
+    timers[0]!();
+    expect(await countFor(true)).toBe(501);
+    stats.reset({ user: undefined, database: undefined, id: undefined });
+    expect(await countFor(true)).toBe(0);
+  });
+
   it('exchanges successful calls with a node of release 3', () => {
     const { stats, ran } = nodeStats();
     for (const ms of [1, 3, 'failed'] as const) ran('SELECT a', ms);
@@ -85,12 +110,14 @@ describe("a session's statement statistics", () => {
     await session.parse('s', 'SELECT i FROM generate_series(1, 5) i', []);
     for (const fetches of [3, 1]) {
       await session.bind('', 's', []);
-      for (let i = 0; i < fetches; i++) await session.execute('', 2, false, new CollectingSink());
+      for (let i = 0; i < fetches; i++)
+        await session.execute('', 2, false, new CollectingSink(() => session.format()));
       await session.sync();
     }
     await expect(async () => session.parse('', 'TABLE missing', [])).rejects.toThrow();
-    const counts = 'SELECT calls, rows, failures, last_sqlstate FROM pg_stat_queries ORDER BY query';
-    expect(await linesOf(session, counts)).toEqual(['2|7|0|NULL', '0|0|1|42P01']);
+    const counts =
+      'SELECT calls, rows, failures, last_sqlstate FROM pg_stat_queries ORDER BY query';
+    expect(await linesOf(session, counts)).toEqual(['2|7|0|', '0|0|1|42P01']);
   });
 
   it('are turned off for all roles by a default', async () => {
@@ -98,7 +125,9 @@ describe("a session's statement statistics", () => {
     const admin = await harness.open();
     await linesOf(admin, `ALTER ROLE ALL SET pg_stat_statements.track = 'none'`);
     await linesOf(await harness.open(), 'SELECT 1');
-    expect(await linesOf(admin, `SELECT count(*) FROM pg_stat_queries WHERE query ^@ 'SELECT'`)).toEqual(['0']);
+    expect(
+      await linesOf(admin, `SELECT count(*) FROM pg_stat_queries WHERE query ^@ 'SELECT'`),
+    ).toEqual(['0']);
   });
 });
 
