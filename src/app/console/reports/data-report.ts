@@ -50,6 +50,8 @@ export async function dataReport(
       'Some sizes and row counts are missing: a range has no leader, or its leader did not answer or runs an older version.',
     );
   }
+  if (scans.missing.length > 0)
+    viewer.problems.push(`Scan counts are incomplete: no answer from node ${scans.missing.join(', ')}.`);
   const chosen = choose(visible, wanted);
   if (wanted !== undefined && chosen?.database.name !== wanted)
     viewer.problems.push(`The database "${wanted}" does not exist, or you may not connect to it.`);

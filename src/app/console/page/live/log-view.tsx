@@ -151,7 +151,7 @@ interface SlotProps {
 
 function Slot({ index, replica, leader }: SlotProps) {
   const entry = entryAt(replica, index);
-  if (entry !== undefined && entry.words !== 'entry')
+  if (entry !== undefined && (entry.words !== 'entry' || index > replica.appliedIndex))
     return <Entry key={entry.term} entry={entry} state={stateOf(entry, replica, leader)} />;
   if (index > replica.lastIndex) return null;
   return (
