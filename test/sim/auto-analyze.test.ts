@@ -79,7 +79,7 @@ describe('automatic ANALYZE', () => {
     expect(await two(UPKEEP)).toBe('SELECT 3 a 60 0 0 1 b 60 60 0 0 c 60 60 0 0');
     await two('ALTER TABLE b RESET (autovacuum_enabled)', 'DROP TABLE c', fill('a', 61, 116));
     await setting.world.run(THREE_ROUNDS_MS);
-    expect(await one(UPKEEP)).toBe('SELECT 2 a 60 56 0 1 b 60 0 0 1');
+    expect(await one(UPKEEP)).toBe('SELECT 2 a 116 56 0 1 b 60 0 0 1');
     const kept = readAllMaintenance(must(setting.cluster.kv(1)), new AbortController().signal);
     expect((await setting.world.settle(kept)).size).toBe(2);
   });

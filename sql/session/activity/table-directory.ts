@@ -30,7 +30,7 @@ export interface DatabaseTables {
 export interface TableDirectory {
   readonly ts: Timestamp;
   readonly roles: RolesDescriptor;
-  /** The same array as in the previous directory, if no schema has changed. */
+  /** This array keeps its identity from one directory to the next while no schema changes. */
   readonly databases: readonly DatabaseTables[];
 }
 

@@ -51,7 +51,9 @@ export async function dataReport(
     );
   }
   if (scans.missing.length > 0)
-    viewer.problems.push(`Scan counts are incomplete: no answer from node ${scans.missing.join(', ')}.`);
+    viewer.problems.push(
+      `Scan counts are incomplete: no answer from node ${scans.missing.join(', ')}.`,
+    );
   const chosen = choose(visible, wanted);
   if (wanted !== undefined && chosen?.database.name !== wanted)
     viewer.problems.push(`The database "${wanted}" does not exist, or you may not connect to it.`);
