@@ -86,7 +86,9 @@ function plainResultOfSeveral(all: PgResult[], last: TextResult): QueryResult<un
   const result = plainResultOf(all, all.at(-1) as PgResult, last);
   for (const [i, each] of all.entries()) hide(all, i, each);
   hide(all, Symbol.toStringTag, 'Object');
-  hide(all, 'toJSON', () => ({ ...result }));
+  const asObject = (): object => ({ ...result });
+  hide(all, 'toJSON', asObject);
+  hide(all, Symbol.for('nodejs.util.inspect.custom'), asObject);
   return result;
 }
 

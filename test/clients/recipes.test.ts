@@ -17,7 +17,6 @@ const ORMS = ['drizzle', 'kysely', 'prisma'];
 const ENVIRONMENT = {
   ...process.env,
   NO_COLOR: '1',
-  PATH: [path.join(ROOT, 'node_modules/.bin'), process.env['PATH']].join(path.delimiter),
   // Prisma must neither report its use nor download its migration engine, which `generate` does not need.
   CHECKPOINT_DISABLE: '1',
   PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
@@ -58,17 +57,9 @@ afterAll(() => fs.rmSync(project, { recursive: true, force: true }));
 it('the recipes have no type errors in strict mode', async () => {
   const compilerOptions = { strict: true, skipLibCheck: true, module: 'nodenext', lib: ['es2023'] };
   fs.writeFileSync(path.join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
-  // The linter's native TypeScript compiler needs a fifth of the time of `tsc`.
-  const oxlint = path.join(ROOT, 'node_modules/oxlint/bin/oxlint');
-  const output = await node(
-    oxlint,
-    '--type-aware',
-    '--type-check',
-    '--allow=all',
-    '--format=default',
-    ...ORMS,
+  expect(await node(path.join(ROOT, 'node_modules/typescript-native/bin/tsc'), '--noEmit')).toBe(
+    '',
   );
-  expect(output).toContain('Found 0 warnings and 0 errors');
 });
 
 it(

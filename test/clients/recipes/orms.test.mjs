@@ -102,7 +102,7 @@ describe.each(Object.entries(ORMS))('%s', (_, orm) => {
         throw error;
       }),
     );
-    expect(await explore(scenario, { seeds: 3 })).toEqual({ seeds: 3, undecided: [] });
+    expect(await explore(scenario, { seeds: 3, nodes: 1 })).toEqual({ seeds: 3, undecided: [] });
     expect(failures).toBeGreaterThan(0);
   });
 });
