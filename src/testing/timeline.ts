@@ -250,7 +250,9 @@ export class Timeline {
       }
       if (this.pace === 'driven' && this.#fastForwards.length === 0) break;
       if (this.#hasWork() && ++busyTurns % BUSY_ITERATIONS_MAX !== 0) this.#runIteration();
-      else if (!this.#finishFastForwards() && !this.#skip() && !this.#hasWork()) break;
+      // Whether the next request finds this loop still running depends on real time, so it must not inherit the count.
+      else if (this.#finishFastForwards()) busyTurns = 0;
+      else if (!this.#skip() && !this.#hasWork()) break;
     }
     this.#setFlowing(false);
     this.#isRunning = false;
