@@ -7,7 +7,7 @@
  * it the outdated numbers are returned as estimates. The oldest are renewed first.
  */
 import type { Env, Timer } from '../../src/base/env/env.ts';
-import type { LiveSize } from '../../src/base/kv/span-measure.ts';
+import type { LiveSize } from '../../src/base/span-measure.ts';
 import { LongWork } from '../../src/base/long-work.ts';
 import type { Span } from '../../src/base/span.ts';
 import { intersectSpans, keyAfter, spanCovers, spansOverlap } from '../../src/base/span.ts';

@@ -15,7 +15,7 @@ import type {
 } from '../../src/base/kv/cluster-admin.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { LiveSize, SpanMeasure } from '../../src/base/kv/span-measure.ts';
+import type { LiveSize, SpanMeasure } from '../../src/base/span-measure.ts';
 import { MembershipError } from '../../src/base/kv/membership-error.ts';
 import { autoSplitMarkerKey, clearAutoSplitMarker } from '../gateway/routing/range-ids.ts';
 import type { RangeChanges } from '../membership/range-changes.ts';

@@ -1,5 +1,5 @@
 /** The `ClusterAdmin` of a `LocalKv`: a single node that rejects membership changes. */
-import type { LiveSize } from '../../src/base/kv/span-measure.ts';
+import type { LiveSize } from '../../src/base/span-measure.ts';
 import type { Span } from '../../src/base/span.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { LocalStore } from './local-kv-txn.ts';

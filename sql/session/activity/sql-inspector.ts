@@ -2,7 +2,7 @@
  * Gives monitoring tools, such as the console, table names and lock waits without a session. It checks no privileges,
  * so the caller must.
  */
-import type { SpanMeasure } from '../../../src/base/kv/span-measure.ts';
+import type { SpanMeasure } from '../../../src/base/span-measure.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { spanContains } from '../../../src/base/span.ts';
 import { run } from '../../../src/base/steps.ts';

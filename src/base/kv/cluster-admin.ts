@@ -4,7 +4,7 @@
  */
 import type { Span } from '../span.ts';
 import type { NodeInfo, RangeInfo } from './kv-client.ts';
-import type { LiveSize, SpanMeasure } from './span-measure.ts';
+import type { LiveSize, SpanMeasure } from '../span-measure.ts';
 
 export interface NodeOverview extends NodeInfo {
   /** `HOST:PORT` at which other nodes connect to this one. */

@@ -1,5 +1,5 @@
 /** Collects the databases, tables, indexes and ranges that the viewer may see. */
-import type { SpanMeasure } from '../../../base/kv/span-measure.ts';
+import type { SpanMeasure } from '../../../base/span-measure.ts';
 import type { Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../../sql/catalog/descriptors.ts';

@@ -1,5 +1,5 @@
 /** What `ClusterAdmin.measure` reports about a span: its live rows, their size, and the ranges that hold them. */
-import type { NodeId, RangeId } from '../ids.ts';
+import type { NodeId, RangeId } from './ids.ts';
 
 export interface LiveSize {
   readonly rows: number;
