@@ -11,7 +11,7 @@ export function testStatementsTab(shared: () => SharedConsole): void {
     const table = `"slow ${MARKUP}"`;
     await client.query(`CREATE TABLE ${table} AS SELECT i AS n FROM generate_series(1, 2000) i`);
     await tab.go('Statements');
-    await tab.press('Reset');
+    await tab.page.getByRole('button', { name: 'Reset', exact: true }).click();
     const reset = tab.page.waitForResponse('**/session/query');
     await tab.press('Discard the statistics');
     await reset;
