@@ -6,6 +6,7 @@ import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
+import { directExports } from './test/support/direct-exports.ts';
 import { SlowestFiles } from './test/support/slowest-files.ts';
 
 /** Files in the folders of the quick tier that are too slow for it. */
@@ -36,7 +37,11 @@ const SIM = ['test/sim/**/*.test.ts'];
 const SHARED = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
-  setupFiles: ['test/support/equal-bytes.ts', 'test/support/property-seed.ts'],
+  setupFiles: [
+    'test/support/equal-bytes.ts',
+    'test/support/late-optimization.ts',
+    'test/support/property-seed.ts',
+  ],
   // A worker loads the product once for all its files.
   isolate: false,
   restoreMocks: true,
@@ -82,6 +87,6 @@ export default defineConfig({
           benchmark: { include: ['bench/micro/**/*.bench.ts'] },
         },
       },
-    ],
+    ].map((project) => ({ ...project, plugins: [directExports()] })),
   },
 });
