@@ -38,7 +38,7 @@ export class Viewer {
       ],
       data: [report('data', 5000)],
       statements: [report('statements', 5000)],
-      activity: [report('activity', 2000)],
+      activity: [report('activity', 2000), report('failures', 10_000)],
       backups: [report('backups', 2000)],
     };
   }
@@ -46,11 +46,14 @@ export class Viewer {
   async whileViewing<T>(view: View, work: () => Promise<T>): Promise<T> {
     const done = work();
     let isOver = false;
+    let last: Promise<unknown> = Promise.resolve();
     const over = Promise.allSettled([done]).then(() => (isOver = true));
     const poll = async ({ route, everyMs, body }: Poll): Promise<void> => {
       while (!isOver) {
         const pause = Promise.race([sleep(everyMs), over]);
-        await Promise.all([fetchRoute(this.#httpPort, route, body), pause]);
+        // As in the page, one request runs at a time, because a session accepts no second one.
+        last = last.then(() => fetchRoute(this.#httpPort, route, body));
+        await Promise.all([last, pause]);
       }
     };
     const [result] = await Promise.all([done, ...this.#polls[view].map(poll)]);

@@ -155,6 +155,14 @@ groups:
         annotations:
           summary: |-
             A round trip from {{ $labels.instance }} to node {{ $labels.node }} takes {{ $value | humanizeDuration }}.
+      - alert: QuorateMissingIndex
+        expr: |
+          sum by (job) (rate(quorate_sql_index_misses_total[5m])) * 60 >= 10
+        for: 5m
+        labels: { condition: missing-index, severity: notice }
+        annotations:
+          summary: |-
+            Statements keep reading rows that an index would skip. See pg_stat_index_suggestions.
       - alert: QuorateHighLatency
         expr: |
           quorate:sql_response_seconds:p95 > 1

@@ -107,6 +107,7 @@ export const COUNTER_DESCRIPTIONS = {
     sqlStatements:
       "Statements executed, including retries. Those behind the console's tabs do not count.",
     sqlPlans: 'Plans built. A statement that finds its plan in the cache builds none.',
+    sqlIndexMisses: 'Executions that read many rows which a suggested index would have skipped.',
     sqlPipelined:
       'Statements executed in one batch with an earlier pipelined statement of the same client.',
     sqlAnswers: 'Responses sent to SQL clients.',

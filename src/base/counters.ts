@@ -66,6 +66,7 @@ export class Counters implements AllDescribed<Counters> {
   sqlMessages = 0;
   sqlStatements = 0;
   sqlPlans = 0;
+  sqlIndexMisses = 0;
   sqlPipelined = 0;
   routeLatestRow = 0;
   routeRowAtLeader = 0;

@@ -179,6 +179,7 @@ export class StatementTracker {
     const isReplanned = outline !== undefined && outline.signature !== entry.planSignature;
     if (isReplanned) entry.setPlan(outline, nowMs);
     const lacksIndex = sites !== undefined && rows >= SCAN_ROWS_MIN && entry.noteScans(sites, ms);
+    if (lacksIndex) this.#ctx.shared.env.counters.sqlIndexMisses++;
     if (isReplanned && !lacksIndex) entry.dropSuggestions();
     if (isReplanned || lacksIndex || entry.chargedBytes === 0)
       this.#ctx.shared.statementCounts.charge(entry);

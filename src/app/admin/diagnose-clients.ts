@@ -9,7 +9,14 @@ const CLASSES_NAMED_MAX = 3;
 
 export function clientFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   const recents = nodes.flatMap(({ recent }) => recent ?? []);
-  return [...latencyFindings(recents), ...errorFindings(recents)];
+  return [...indexFindings(recents), ...latencyFindings(recents), ...errorFindings(recents)];
+}
+
+function indexFindings(recents: readonly RecentStatus[]): readonly Finding[] {
+  const count = totalOf(recents.map(({ indexMisses = 0 }) => indexMisses));
+  if (count < THRESHOLDS.indexMissesPerMinute) return [];
+  const text = `${count} statements in the last minute read many rows that an index would have skipped: the console's Statements tab and pg_stat_index_suggestions name the index`;
+  return [{ id: 'missing-index', severity: 'notice', text }];
 }
 
 function latencyFindings(recents: readonly RecentStatus[]): readonly Finding[] {

@@ -24,6 +24,7 @@ export const CONDITIONS = [
   'replication-lag',
   'clock-offset',
   'slow-network',
+  'missing-index',
   'high-latency',
   'server-errors',
   'conflicts',
@@ -70,6 +71,7 @@ export const THRESHOLDS = {
   latencyNoticeMs: 250,
   latencyWarningMs: 1000,
   latencyResponses: 50,
+  indexMissesPerMinute: 10,
   memoryShare: 0.9,
   connectionShare: 0.9,
   /** Disk space is low if it is below both of these. */

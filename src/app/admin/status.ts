@@ -90,6 +90,8 @@ export interface RecentStatus {
   /** The responses and errors sent to SQL clients in the last 15 minutes. */
   readonly responses: number;
   readonly errors: ErrorCounts;
+  /** Executions that lacked an index in the last minute. */
+  readonly indexMisses?: number | undefined;
   /** Rates in the last 15 seconds. */
   readonly statementsPerSecond?: number | undefined;
   readonly cpuCores?: number | undefined;

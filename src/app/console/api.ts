@@ -9,7 +9,12 @@ import type { BackupStatus } from '../admin/status.ts';
 import type { ClusterHistory, Finding, NodeHealth, Verdict } from './health/health-api.ts';
 import type { PackedReplay } from './packed-replay.ts';
 import type { ClusterSnapshot } from './cluster-snapshot.ts';
-import type { ActivityReport, ContendedLock, Signal } from './reports/activity-types.ts';
+import type {
+  ActivityReport,
+  ContendedLock,
+  FailuresReport,
+  Signal,
+} from './reports/activity-types.ts';
 import type { DataReport, IndexesReport, TransactionsReport } from './reports/data-types.ts';
 import type { BackupsReport } from './reports/backups-types.ts';
 import type { ScenarioName } from './replay.ts';
@@ -178,6 +183,7 @@ export interface Reports {
   readonly activity: ActivityReport;
   readonly backups: BackupsReport;
   readonly data: DataReport;
+  readonly failures: FailuresReport;
   readonly indexes: IndexesReport;
   readonly overview: Activity;
   readonly statements: StatementsReport;

@@ -34,11 +34,13 @@ export function recentStatusOf(
   const within = (ms: number): readonly Sample[] =>
     all.filter(({ endMs }) => current.endMs - endMs < ms);
   const errorWindow = merged(within(THRESHOLDS.errorWindowMs));
+  const lastMinute = merged(within(MINUTE_MS));
   const latest = merged(within(RATE_WINDOW_MS));
   const withSyncs = latestWithSyncs(within(SYNC_WINDOW_MAX_MS), current.endMs);
   const earlier = coarse.filter(({ endMs }) => current.endMs - endMs > SYNC_WINDOW_MAX_MS);
   return {
-    responseTimes: responseTimesOf(merged(within(MINUTE_MS))),
+    responseTimes: responseTimesOf(lastMinute),
+    indexMisses: lastMinute.sums.sqlIndexMisses,
     responses: totalOf(responseTimesOf(errorWindow)),
     errors: Object.fromEntries(
       ERROR_CLASS_NAMES.flatMap((name) => {

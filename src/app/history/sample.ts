@@ -10,6 +10,7 @@ import type { NodeStatus } from '../admin/status.ts';
 /** The counters of `/status` whose increase is recorded. */
 const SUMMED = [
   'sqlStatements',
+  'sqlIndexMisses',
   'txnRetries',
   'raftCommitted',
   'logSyncs',

@@ -26,6 +26,14 @@ export function testStatementsTab(shared: () => SharedConsole): void {
     expect(await tab.panel('Statements').locator('.plan').innerText()).toContain('Filter: (n = ?)');
     expect(await tab.panel('Statements').innerText()).not.toContain('CREATE TABLE');
 
+    for (let n = 0; n < 10; n++) await client.query(`SELECT n FROM ${table} WHERE n = ${n}`);
+    await tab.go('Health');
+    const finding = tab
+      .panel('Warnings')
+      .getByRole('listitem')
+      .filter({ hasText: 'an index would' });
+    await finding.getByRole('link', { name: 'Open Statements' }).click();
+
     const suggestions = tab.panel('Suggested indexes');
     await client.query(await suggestions.locator('.index-command code').innerText());
     await tab.page.getByLabel('Database of the statements').selectOption('postgres');

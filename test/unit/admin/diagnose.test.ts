@@ -181,6 +181,8 @@ it.each<[Partial<NodeStatus>, string]>([
   [recently({ errors: { '40001': 40 } }), 'degraded, conflicts warning -'],
   [recently({ errors: { '40001': 40 }, responses: 1e6 }), 'healthy, conflicts notice -'],
   [recently({ errors: { '58': 10 }, responses: 1e6 }), 'degraded, server-errors warning -'],
+  [recently({ indexMisses: 9 }), 'healthy'],
+  [recently({ indexMisses: 10 }), 'healthy, missing-index notice -'],
   [responsesOf(3, 5000), 'healthy'],
   [responsesOf(100, 300), 'healthy, high-latency notice -'],
   [responsesOf(100, 5000), 'degraded, high-latency warning -'],

@@ -443,8 +443,8 @@ describe('a session', () => {
     const seenBy = async (user: string) => {
       const report = await (
         await open({ user, password: 'x' })
-      ).ask('report', { name: 'activity' });
-      return (report as ReportAnswer<'activity'>).errors.map(
+      ).ask('report', { name: 'failures' });
+      return (report as ReportAnswer<'failures'>).errors.map(
         (each) => `${each.sqlState} ${each.count}`,
       );
     };

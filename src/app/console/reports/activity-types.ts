@@ -1,15 +1,18 @@
 /** The data of the Activity tab. The browser code imports this file too. */
 
 export interface ActivityReport {
-  /** The most frequent and the most recent errors of the last hour. */
-  readonly errors: readonly ClientErrors[];
-  /** The statements that have failed most often, and most recently. */
-  readonly failing: readonly FailingStatement[];
   /** The sessions that hold or wait for a contended lock, and the other ones that have been busy for longest. */
   readonly sessions: readonly BusySession[];
   /** The number of busy sessions that the viewer may see, including those that are not listed. */
   readonly busyCount: number;
   readonly locks: readonly ContendedLock[];
+}
+
+export interface FailuresReport {
+  /** The most frequent and the most recent errors of the last hour. */
+  readonly errors: readonly ClientErrors[];
+  /** The statements that have failed most often, and most recently. */
+  readonly failing: readonly FailingStatement[];
   /** The conflicts with the most failures. */
   readonly conflicts: readonly StatementConflicts[];
   readonly conflictsByTable: readonly TableConflicts[];

@@ -1,6 +1,7 @@
 /** Lists the reports. `Reports` in api.ts gives their types. */
 import type { Reports } from '../api.ts';
-import { activityReport } from './activity-report.ts';
+import { busySessions } from './busy-sessions.ts';
+import { failuresReport } from './failures-report.ts';
 import { backupsReport } from './backups-report.ts';
 import { dataReport, indexesReport } from './data-report.ts';
 import { overviewReport } from './overview-report.ts';
@@ -9,9 +10,10 @@ import { statementsReport } from './statements-report.ts';
 import { transactionsReport } from './transactions-report.ts';
 
 export const REPORTS: { readonly [Name in keyof Reports]: Report<Reports[Name]> } = {
-  activity: activityReport,
+  activity: busySessions,
   backups: backupsReport,
   data: dataReport,
+  failures: failuresReport,
   indexes: indexesReport,
   overview: overviewReport,
   statements: statementsReport,

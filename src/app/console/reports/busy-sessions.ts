@@ -4,11 +4,11 @@
  * keys of rows, as in `SHOW RANGES`.
  */
 import { nodeOfProcess } from '../../pgwire/process-ids.ts';
-import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
 import type { Done } from '../api.ts';
 import { LISTED_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';
 import type { ActivityReport, BusySession, Signal } from './activity-types.ts';
+import type { ReportPorts } from './report.ts';
 import type { Row, Viewer } from './viewer.ts';
 
 const QUERY_SHOWN_MAX = 2000;
@@ -30,8 +30,8 @@ function sessionsQuery(involved: readonly number[]): string {
 
 export async function busySessions(
   viewer: Viewer,
-  inspector: SqlInspector,
-): Promise<Pick<ActivityReport, 'sessions' | 'busyCount' | 'locks'>> {
+  { inspector }: ReportPorts,
+): Promise<ActivityReport> {
   const waits = await inspector.waits();
   const most = waits.toSorted((a, b) => b.waiters.length - a.waiters.length).slice(0, LISTED_MAX);
   const holders = most.flatMap((wait) => wait.holders);

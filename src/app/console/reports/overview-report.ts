@@ -12,12 +12,10 @@ const SLOW = `
   SELECT left(query, 2000), calls, total_time / (calls + failures), max_time, total_time
   FROM pg_stat_queries WHERE toplevel AND calls > 0 ORDER BY total_time DESC LIMIT ${LISTED_MAX}`;
 
-export async function overviewReport(
-  viewer: Viewer,
-  { inspector, notableRanges, backupJobs }: ReportPorts,
-): Promise<Activity> {
+export async function overviewReport(viewer: Viewer, ports: ReportPorts): Promise<Activity> {
+  const { inspector, notableRanges, backupJobs } = ports;
   const [{ sessions, locks }, ranges] = await Promise.all([
-    busySessions(viewer, inspector),
+    busySessions(viewer, ports),
     notableRanges(),
   ]);
   const slow = ((await viewer.rows('Slow statements', SLOW)) ?? []).map(slowOf);

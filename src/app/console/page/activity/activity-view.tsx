@@ -12,9 +12,12 @@ import { ErrorLists } from './error-lists.tsx';
 import { ContentionList, LockWaitList, SessionList } from './session-lists.tsx';
 
 const EVERY_MS = 2000;
+/** This report reads the statistics of all statements, which costs more. */
+const FAILURES_EVERY_MS = 10_000;
 
 export function ActivityView(view: ViewProps) {
   const report = useReport('activity', view, { everyMs: EVERY_MS });
+  const failures = useReport('failures', view, { everyMs: FAILURES_EVERY_MS });
   const [outcome, setOutcome] = useState('');
   const [contended, setContended] = useState<readonly Contended[]>([]);
   const { data } = report;
@@ -39,8 +42,14 @@ export function ActivityView(view: ViewProps) {
           </p>
           <LockWaitList activity={activity} onSignal={onSignal} />
           <SessionList activity={activity} onSignal={onSignal} />
-          <ErrorLists activity={activity} />
-          <ConflictLists activity={activity} />
+          <ReportView view={view} report={failures}>
+            {(found) => (
+              <>
+                <ErrorLists report={found} />
+                <ConflictLists report={found} />
+              </>
+            )}
+          </ReportView>
           <ContentionList contended={contended} />
         </>
       )}

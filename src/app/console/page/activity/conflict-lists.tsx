@@ -1,5 +1,5 @@
 /** Lists serialization conflicts by table and by statement. */
-import type { ActivityReport, TableConflicts } from '../../reports/activity-types.ts';
+import type { FailuresReport, TableConflicts } from '../../reports/activity-types.ts';
 import { formatNumber } from '../parts/format.ts';
 import type { Field } from '../parts/list.tsx';
 import { List } from '../parts/list.tsx';
@@ -18,8 +18,8 @@ const COUNTS: readonly Field<TableConflicts>[] = [
   LAST,
 ];
 
-export function ConflictLists({ activity }: { activity: ActivityReport }) {
-  const { conflicts, conflictsByTable } = activity;
+export function ConflictLists({ report }: { report: FailuresReport }) {
+  const { conflicts, conflictsByTable } = report;
   const note =
     'Failures reached a client as error 40001. Retries and waits only cost time. ' +
     'The counts run from the start of each node, or from pg_stat_reset_conflicts().';

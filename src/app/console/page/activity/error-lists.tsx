@@ -1,11 +1,11 @@
 /** Lists the errors that clients have received, and the statements that have failed. */
 import { ERROR_CLASSES, errorClassOf } from '../../../../base/error-classes.ts';
-import type { ActivityReport } from '../../reports/activity-types.ts';
+import type { FailuresReport } from '../../reports/activity-types.ts';
 import { formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import { DATABASE, LAST, STATEMENT, USER } from './fields.tsx';
 
-export function ErrorLists({ activity: { errors, failing } }: { activity: ActivityReport }) {
+export function ErrorLists({ report: { errors, failing } }: { report: FailuresReport }) {
   return (
     <>
       <List

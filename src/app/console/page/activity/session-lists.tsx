@@ -87,7 +87,8 @@ export function SessionList({ activity: { sessions, busyCount }, onSignal }: Pro
         USER,
         DATABASE,
         { name: 'application', text: ({ activity }) => activity?.application ?? '' },
-        { name: 'session', text: ({ pid, node }) => `${pid} on node ${node}` },
+        { name: 'session', text: ({ pid }) => `${pid}` },
+        { name: 'node', show: ({ node }) => node },
         { name: 'state', text: stateOf },
         { name: 'time', amount: ({ activity }) => activity?.ms, format: formatMs },
         {

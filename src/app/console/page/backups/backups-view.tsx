@@ -81,7 +81,10 @@ function Feeds({ feeds }: Pick<BackupLists, 'feeds'>) {
     <List
       title="Feeds"
       none="No change feed is open."
-      note="Backups and watches read changes from feeds. A feed without changes lags by a second or two."
+      note={
+        feeds.length > 0 &&
+        'Backups and watches read changes from feeds. A feed without changes lags by a second or two.'
+      }
       items={feeds}
       sortBy="lag"
       fields={[
@@ -100,7 +103,10 @@ function Kept({ kept }: Pick<BackupLists, 'kept'>) {
     <List
       title="Kept history"
       none="No backup keeps old row versions."
-      note="These old row versions stay on disk until the next backup has copied them."
+      note={
+        kept.length > 0 &&
+        'These old row versions stay on disk until the next backup has copied them.'
+      }
       items={kept}
       fields={[
         { name: 'for', text: ({ owner }) => owner },

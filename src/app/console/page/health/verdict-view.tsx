@@ -35,6 +35,7 @@ const EVIDENCE: Readonly<Record<Condition, Evidence>> = {
   'replication-lag': { chart: 'lag' },
   'clock-offset': { tab: 'Live' },
   'slow-network': { tab: 'Live' },
+  'missing-index': { tab: 'Statements' },
   'high-latency': { chart: 'latency', tab: 'Statements' },
   'server-errors': ERRORS,
   conflicts: ERRORS,

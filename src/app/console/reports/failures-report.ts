@@ -1,12 +1,11 @@
-/** Collects what is failing or waiting, as far as the viewer may see it. */
+/** Collects errors, failing statements and conflicts, as far as the viewer may see them. */
 import { LISTED_MAX } from '../bounds.ts';
 import type {
-  ActivityReport,
+  FailuresReport,
   FailingStatement,
   StatementConflicts,
   TableConflicts,
 } from './activity-types.ts';
-import { busySessions } from './busy-sessions.ts';
 import { clientErrors } from './client-errors.ts';
 import type { ReportPorts } from './report.ts';
 import type { Row, Viewer } from './viewer.ts';
@@ -24,15 +23,13 @@ const FAILING = `
   FROM pg_stat_queries LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
   WHERE toplevel AND last_failure IS NOT NULL`;
 
-export async function activityReport(viewer: Viewer, ports: ReportPorts): Promise<ActivityReport> {
+export async function failuresReport(viewer: Viewer, ports: ReportPorts): Promise<FailuresReport> {
   const errors = await clientErrors(viewer, ports);
-  const sessions = await busySessions(viewer, ports.inspector);
   const conflicts = ((await viewer.rows('Conflicts', CONFLICTS)) ?? []).map(conflictsOf);
   const failing = ((await viewer.rows('Failing statements', FAILING)) ?? []).map(failingOf);
   return {
     failing: notable(failing, (a, b) => b.failures - a.failures),
     errors: notable(errors, (a, b) => b.count - a.count),
-    ...sessions,
     conflicts: notable(conflicts, worstFirst),
     conflictsByTable: notable(byTable(conflicts), worstFirst),
   };
