@@ -51,6 +51,7 @@ export interface VerifyResult {
 
 export class BankWorkload {
   readonly #cluster: ProcessCluster;
+  readonly #thinkMs: number;
   readonly #acknowledged = new Map<number, Transfer>();
   readonly #failed = new Set<number>();
   readonly #unknown = new Set<number>();
@@ -62,8 +63,10 @@ export class BankWorkload {
   #runs: Promise<void>[] = [];
   #isStopping = false;
 
-  constructor(cluster: ProcessCluster) {
+  /** With `thinkMs`, each client pauses between its transactions, which leaves CPU time for another workload. */
+  constructor(cluster: ProcessCluster, thinkMs = 0) {
     this.#cluster = cluster;
+    this.#thinkMs = thinkMs;
   }
 
   /** Creates the tables, splits them into several ranges, and spreads the leaders over the nodes. */
@@ -183,6 +186,7 @@ export class BankWorkload {
   async #work(nodeId: number, worker: number): Promise<void> {
     let client: WireClient | undefined;
     for (let n = 1; !this.#isStopping; n++) {
+      if (this.#thinkMs > 0) await pause(this.#thinkMs);
       client ??= await this.#connect(nodeId);
       if (client === undefined) continue;
       const id = worker * IDS_PER_WORKER + n;
@@ -207,6 +211,7 @@ export class BankWorkload {
   async #observe(nodeId: number): Promise<void> {
     let client: WireClient | undefined;
     while (!this.#isStopping) {
+      if (this.#thinkMs > 0) await pause(this.#thinkMs);
       client ??= await this.#connect(nodeId);
       if (client === undefined) continue;
       // Take the last acknowledged transfer before the read begins. Strict serializability requires the read to see it.

@@ -49,9 +49,9 @@ export class ListWorkload {
     this.#runs.catch(() => (this.#isOver = true));
   }
 
-  /** Resolves once the clients of each given node have committed 30 more transactions. */
-  async progress(...ids: readonly number[]): Promise<void> {
-    const marks = ids.map((id) => this.#committedAt(id) + 30);
+  /** Resolves once the clients of each given node have committed `count` more transactions. */
+  async progress(count: number, ...ids: readonly number[]): Promise<void> {
+    const marks = ids.map((id) => this.#committedAt(id) + count);
     await this.#cluster.until('transactions', () => {
       return this.#isOver || ids.every((id, i) => this.#committedAt(id) >= (marks[i] ?? 0));
     });

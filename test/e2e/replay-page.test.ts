@@ -88,7 +88,10 @@ describe('quorate sim', () => {
   });
 
   it.each([
-    [['--scenario', 'figure-9'], /unknown scenario "figure-9"; choose one of:\n {2}split-vote/],
+    [
+      ['--scenario', 'figure-9'],
+      /unknown scenario "figure-9" \(did you mean figure-8\?\); choose one of:\n {2}split-vote/,
+    ],
     [['--scenario', 'paxos', '--seed', '2'], /--seed cannot be used with --scenario/],
     [['--minutes', '1000', '--page', at('none/out.html')], /out\.html" cannot be written/],
     [['--break', 'all'], /unknown rule "all"; choose from: BACKUP-1, CLOCK-1/],

@@ -29,7 +29,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   let authority: string;
 
   const progress = async (...ids: number[]): Promise<void> => {
-    await Promise.all([bank.progress(8, ...ids), lists.progress(...ids)]);
+    await Promise.all([bank.progress(8, ...ids), lists.progress(10, ...ids)]);
   };
 
   const certify = async (id: number, dir: string): Promise<void> => {
@@ -63,7 +63,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
     local.close();
     const ca = fs.readFileSync(path.join(authority, 'ca.crt'), 'utf8');
     cluster.login = { user: 'app', password: 'from outside', tls: { ca } };
-    bank = new BankWorkload(cluster);
+    bank = new BankWorkload(cluster, 200);
     await bank.setUp();
     bank.start();
     lists = new ListWorkload(cluster, 11);

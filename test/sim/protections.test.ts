@@ -183,8 +183,8 @@ describe('a protection', () => {
     expect(node().status().warnings).toEqual([]);
     await world.run(12_000);
     expect(await states()).toEqual(['abandoned live', 'healthy live']);
-    expect(diagnose([{ address: 'a', status: node().status() }])).toEqual([
-      expect.stringContaining('"abandoned" will expire soon'),
+    expect(diagnose([{ address: 'a', status: node().status() }]).findings).toMatchObject([
+      { text: expect.stringContaining('"abandoned" will expire soon') },
     ]);
     expect(metricsOf(node().status())).toMatch(/^quorate_protection_left_seconds 3\d\b/m);
     await restartAndRun(2);

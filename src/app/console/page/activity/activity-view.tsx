@@ -36,7 +36,7 @@ export function ActivityView(view: ViewProps) {
     <ReportView view={view} report={report}>
       {(activity) => (
         <>
-          <p class="outcome" role="status">
+          <p class="action-result" role="status">
             {outcome}
             {outcome !== '' && <button onClick={() => setOutcome('')}>Dismiss</button>}
           </p>

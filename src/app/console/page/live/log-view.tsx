@@ -108,7 +108,9 @@ export function LogView({ range, nodes }: Props) {
             </th>
             {columns.map(({ index, name }) => (
               <td key={index} class={name}>
-                {replica && <Slot index={index} replica={replica} leader={leader} />}
+                {replica && (
+                  <Slot index={index} replica={replica} leader={leader} replicas={range.replicas} />
+                )}
               </td>
             ))}
             <td class="mark">{replica?.commitIndex}</td>
@@ -147,10 +149,21 @@ interface SlotProps {
   readonly index: number;
   readonly replica: ReplicaDetail;
   readonly leader: ReplicaDetail | undefined;
+  readonly replicas: readonly ReplicaDetail[];
 }
 
-function Slot({ index, replica, leader }: SlotProps) {
-  const entry = entryAt(replica, index);
+/** A replica knows only the term of its last compacted entry. A log with the same index and term has its contents. */
+function described(
+  entry: EntryDetail | undefined,
+  replicas: readonly ReplicaDetail[],
+): EntryDetail | undefined {
+  if (entry?.words !== 'entry') return entry;
+  const copies = replicas.flatMap((other) => entryAt(other, entry.index) ?? []);
+  return copies.find(({ term, words }) => term === entry.term && words !== 'entry') ?? entry;
+}
+
+function Slot({ index, replica, leader, replicas }: SlotProps) {
+  const entry = described(entryAt(replica, index), replicas);
   if (entry !== undefined && (entry.words !== 'entry' || index > replica.appliedIndex))
     return <Entry key={entry.term} entry={entry} state={stateOf(entry, replica, leader)} />;
   if (index > replica.lastIndex) return null;
