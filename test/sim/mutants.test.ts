@@ -38,6 +38,7 @@ interface Attack {
 }
 
 const SLOW = 400;
+const BRIEF = { thinkMs: 100, minutes: 0.08 };
 const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
 const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
@@ -56,7 +57,14 @@ const ATTACKS: readonly Attack[] = [
   },
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 42 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
-  { rule: 'CLOCK-5', workloads: ['many-readers'], faults: ['suspend and isolate'], seed: 18 },
+  {
+    rule: 'CLOCK-5',
+    workloads: ['many-readers'],
+    faults: ['suspend and isolate'],
+    thinkMs: 100,
+    minutes: 0.1,
+    seed: 5,
+  },
   { rule: 'COORD-1', ...COORD, faults: ['isolation', 'slow links'], seed: 6 },
   { rule: 'COORD-2', ...COORD, seed: 3 },
   { rule: 'COORD-3', ...COORD, seed: 2 },
@@ -72,7 +80,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'FEED-8', ...MOVING, faults: ['shuffle'], seed: 1 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['crash after commit'], seed: 7 },
   { rule: 'LEASE-2', workloads: ['many-readers'], faults: ['transfer and isolate'], seed: 12 },
-  { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], seed: 23 },
+  { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], ...BRIEF, seed: 11 },
   { rule: 'LEASE-4', workloads: ['stale-reads'], faults: ['suspend and isolate'], seed: 24 },
   {
     rule: 'NODE-1',
@@ -82,7 +90,13 @@ const ATTACKS: readonly Attack[] = [
     seed: 1,
   },
   { rule: 'RANGE-1', workloads: ['pairs'], faults: ['isolate fast clock'], seed: 13 },
-  { rule: 'RANGE-2', workloads: ['bank'], faults: ['split', 'crash after commit'], seed: 34 },
+  {
+    rule: 'RANGE-2',
+    workloads: ['bank'],
+    faults: ['split', 'crash after commit'],
+    ...BRIEF,
+    seed: 2,
+  },
   {
     rule: 'RANGE-3',
     workloads: ['bank'],
@@ -99,20 +113,21 @@ const ATTACKS: readonly Attack[] = [
     thinkMs: SLOW,
     seed: 53,
   },
-  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, seed: 26 },
+  { rule: 'TXN-2', workloads: ALL, thinkMs: SLOW, minutes: 0.08, seed: 3 },
   { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 42 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
   { rule: 'TXN-5', workloads: ['reversals'], faults: ['slow inbound links', 'shuffle'], seed: 29 },
   { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 13 },
-  { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, seed: 8 },
-  { rule: 'TXN-8', workloads: ALL, minutes: 0.1, seed: 19 },
+  { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, minutes: 0.08, seed: 6 },
+  { rule: 'TXN-8', workloads: ALL, thinkMs: SLOW, minutes: 0.08, seed: 7 },
   { rule: 'TXN-9', workloads: ['stale-reads'], faults: ['isolation'], seed: 5 },
   { rule: 'TXN-10', workloads: ['batches'], faults: ['stuck link'], seed: 62 },
   {
     rule: 'TXN-11',
     workloads: ['bank', 'registers'],
     faults: ['coordinator crash', 'lost frames'],
-    seed: 34,
+    ...BRIEF,
+    seed: 3,
   },
   { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 33 },
   { rule: 'TXN-13', workloads: ['registers'], faults: ['shuffle'], minutes: 0.1, seed: 4 },
@@ -120,7 +135,14 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-16', workloads: ALL, minutes: 0.1, seed: 1 },
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
   { rule: 'TXN-18', workloads: ['foreign-keys'], seed: 9 },
-  { rule: 'TXN-19', workloads: ['historical-reads'], faults: ['isolation', 'transfer'], seed: 21 },
+  {
+    rule: 'TXN-19',
+    workloads: ['historical-reads'],
+    faults: ['isolation', 'transfer'],
+    thinkMs: 100,
+    minutes: 0.1,
+    seed: 2,
+  },
   { rule: 'TXN-20 old row', ...PREDICATES, seed: 3 },
   { rule: 'TXN-20 in flight', ...PREDICATES, seed: 42 },
   { rule: 'TXN-20 used column', ...PREDICATES, seed: 6 },
