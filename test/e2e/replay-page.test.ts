@@ -90,7 +90,7 @@ describe('quorate sim', () => {
   it.each([
     [
       ['--scenario', 'figure-9'],
-      /unknown scenario "figure-9" \(did you mean figure-8\?\); choose one of:\n {2}split-vote/,
+      /unknown scenario "figure-9" \(did you mean figure-7 or figure-8\?\); choose one of:\n {2}split-vote/,
     ],
     [['--scenario', 'paxos', '--seed', '2'], /--seed cannot be used with --scenario/],
     [['--minutes', '1000', '--page', at('none/out.html')], /out\.html" cannot be written/],
