@@ -51,7 +51,7 @@ export class Viewer {
     const poll = async ({ route, everyMs, body }: Poll): Promise<void> => {
       while (!isOver) {
         const pause = Promise.race([sleep(everyMs), over]);
-        // As in the page, one request runs at a time, because a session accepts no second one.
+        // A console session refuses concurrent requests, so they are sent one at a time.
         last = last.then(() => fetchRoute(this.#httpPort, route, body));
         await Promise.all([last, pause]);
       }

@@ -1,7 +1,11 @@
 /** The responses for the Health tab. The browser code imports this file too. */
 import type { Condition, Finding, Verdict } from '../../admin/findings.ts';
+import { THRESHOLDS } from '../../admin/findings.ts';
 
 export type { Condition, Finding, Verdict };
+
+/** A continuous backup is behind from this age of its newest restorable point. */
+export const BACKUP_LAG_MAX_MS = THRESHOLDS.backupLagMs;
 
 /** The time windows of the charts. Each has at most 180 points. */
 export const WINDOWS = {

@@ -105,7 +105,7 @@ export interface TransactionsReport {
 }
 
 export interface TransactionOwner {
-  /** As in `TxnDetail`. */
+  /** The transaction's id in the cluster snapshot, such as `1.17845`. */
   readonly id: string;
   readonly user: string;
   readonly database: string;

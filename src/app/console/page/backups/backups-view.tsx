@@ -81,10 +81,7 @@ function Feeds({ feeds }: Pick<BackupLists, 'feeds'>) {
     <List
       title="Feeds"
       none="No change feed is open."
-      note={
-        feeds.length > 0 &&
-        'Backups and watches read changes from feeds. A feed without changes lags by a second or two.'
-      }
+      note={feeds.length > 0 && 'Backups and watches read changes from feeds.'}
       items={feeds}
       sortBy="lag"
       fields={[

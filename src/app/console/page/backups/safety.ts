@@ -1,5 +1,6 @@
 /** Says in a few sentences how much data a loss of the whole cluster would cost. */
 import type { BackupJob } from '../../api.ts';
+import { BACKUP_LAG_MAX_MS } from '../../health/health-api.ts';
 import type { BackupLists } from '../../reports/backups-types.ts';
 import { formatMs } from '../parts/format.ts';
 
@@ -7,9 +8,6 @@ export interface Safety {
   readonly isTrouble: boolean;
   readonly sentences: readonly string[];
 }
-
-/** A continuous backup writes every ten seconds, and its job takes about as long to move to another node. */
-const CONTINUOUS_AGE_MAX_MS = 60_000;
 
 export function safetyOf({ jobs, feeds, kept }: BackupLists): Safety {
   if (jobs === undefined)
@@ -40,6 +38,6 @@ export function safetyOf({ jobs, feeds, kept }: BackupLists): Safety {
 function troubleOf({ location, kind, state, restorableAgeMs = 0 }: BackupJob): string | undefined {
   if (state === 'failed') return `The backup to ${location} has failed.`;
   if (state === 'retrying') return `The backup to ${location} is retrying after an error.`;
-  if (kind !== 'continuous' || restorableAgeMs <= CONTINUOUS_AGE_MAX_MS) return undefined;
+  if (kind !== 'continuous' || restorableAgeMs <= BACKUP_LAG_MAX_MS) return undefined;
   return `The backup to ${location} is ${formatMs(restorableAgeMs)} behind.`;
 }
