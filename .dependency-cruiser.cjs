@@ -25,6 +25,7 @@ const SQL_LAYERS = [
   'optimize',
   'exec',
   'feed',
+  'replication',
   'coord',
   'plan',
   'ddl',

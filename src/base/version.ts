@@ -19,4 +19,6 @@ export const SINCE = {
   feeds: 4,
   /** An older node reads no commit timestamps, expires no leases, and would write to a fenced table without a token. */
   coordination: 4,
+  /** An older node cannot read the descriptors of publications and subscriptions, and would ignore slots. */
+  logicalReplication: 4,
 } as const;

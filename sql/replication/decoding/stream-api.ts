@@ -1,0 +1,60 @@
+/** The interface between a replication slot and the decoder, `LogicalStream`. */
+import type { Env } from '../../../src/base/env/env.ts';
+import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { FormatContext } from '../../types/format-context.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
+
+export const PLUGIN_NAMES = ['pgoutput', 'wal2json', 'test_decoding'] as const;
+
+export type PluginName = (typeof PLUGIN_NAMES)[number];
+
+/** Names and values in the consumer's order. An option without a value has undefined. */
+export type PluginOptions = readonly (readonly [name: string, value: string | undefined])[];
+
+export interface LogicalStreamPorts {
+  readonly kv: Pick<KvClient, 'advanceClock' | 'begin' | 'feed' | 'now'>;
+  readonly env: Pick<Env, 'clock' | 'scheduler'>;
+  readonly scratch: ScratchFiles | undefined;
+}
+
+export interface LogicalStreamOptions {
+  /** The OID of the slot's database. */
+  readonly database: number;
+  readonly plugin: PluginName;
+  readonly options: PluginOptions;
+  /** The stream begins with the first commit above this timestamp. It must be published, and protected from GC. */
+  readonly after: Timestamp;
+  /** The consumer's settings for printing values. */
+  readonly format: FormatContext;
+  /** The encoding of the values in pgoutput's messages. The other plugins write UTF-8, as in PostgreSQL. */
+  readonly encoding: TextEncoding;
+  /** What operators see as the feed's purpose. */
+  readonly purpose?: string | undefined;
+  /** Receives warnings for the consumer, such as that a publication was dropped. */
+  readonly onWarning?: ((message: string) => void) | undefined;
+  /** Closes the stream. A pending `next` then throws `cancelled`. */
+  readonly signal: AbortSignal;
+}
+
+export interface OutputMessage {
+  /** The commit timestamp. The message's LSN is `lsnOf(ts, offset)`, and its transaction id is `xidOf(ts)`. */
+  readonly ts: Timestamp;
+  /** The last message of a transaction usually has `LSN_OFFSET.end`, but a plugin's options can leave it out. */
+  readonly offset: number;
+  /** True for a Relation or Type message. The replication protocol sends it with the LSN 0, as PostgreSQL does. */
+  readonly isPreamble: boolean;
+  /** The message is `OutputBatch.bytes[start, end)`. */
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface OutputBatch {
+  /** About a megabyte at most, unless one message is larger. Later batches do not overwrite it. */
+  readonly bytes: Buffer;
+  /** Messages above `resolved` belong to one large transaction, which continues in the next batch. */
+  readonly messages: readonly OutputMessage[];
+  /** Every commit at or below this timestamp is complete with this batch. It never falls. */
+  readonly resolved: Timestamp;
+}
