@@ -6,6 +6,7 @@
 import { functionOid } from '../system/function-oids.ts';
 import { PUBLIC } from './acl.ts';
 import type { Acl, AclKind } from './acl.ts';
+import type { Subscription } from './subscriptions.ts';
 
 /**
  * The id of the roles descriptor. It is the OID of `pg_authid` in PostgreSQL, which no other stored descriptor uses.
@@ -111,6 +112,8 @@ export interface RolesDescriptor {
   readonly objects: readonly OwnedObject[];
   /** All databases. If absent, the cluster has only its initial databases. */
   readonly databases?: readonly Database[] | undefined;
+  /** The subscriptions of all databases. */
+  readonly subscriptions?: readonly Subscription[] | undefined;
   /** OID of the database that `objects`, `defaults` and `settings` describe. If absent, it is the first database. */
   readonly database?: number | undefined;
   /**

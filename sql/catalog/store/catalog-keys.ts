@@ -20,6 +20,7 @@
  *   0x02 'l' <table>                    tables that a restore is loading (unpublished-tables.ts)
  *   0x02 'a' <table>                    the number of changed rows in the table (sql/statistics)
  *   0x02 't' <table>                    the table's automatically collected statistics
+ *   0x02 'S' <subscription> ...         the state of a subscription (subscription-rows.ts)
  *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
  *
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on
@@ -187,6 +188,10 @@ export function maintenanceKey(tableId: number): Key {
 
 export function statisticsKey(tableId: number): Key {
   return (ROOT + 't' + encodeId(tableId)) as Key;
+}
+
+export function subscriptionKey(oid: number): Key {
+  return (ROOT + 'S' + encodeId(oid)) as Key;
 }
 
 function binary(text: string): string {
