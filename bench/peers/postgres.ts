@@ -6,6 +6,7 @@
  *
  * It is tuned in its favor, with 1 GB of shared buffers and infrequent checkpoints.
  */
+import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -38,9 +39,11 @@ export interface PostgresOptions {
   readonly standbys: 0 | 2;
   /** The major version to run. The default is the newest that is installed. */
   readonly version?: string;
+  /** More lines for postgresql.conf. */
+  readonly configuration?: string;
 }
 
-interface Installation {
+export interface Installation {
   readonly bin: string;
   /** The user to run the server as when this process is root, because PostgreSQL refuses to run as root. */
   readonly user: { readonly uid: number; readonly gid: number } | undefined;
@@ -107,7 +110,7 @@ export async function startPostgres(options: PostgresOptions): Promise<Postgres>
   const servers: NamedServer[] = [];
   const postgres = new Postgres(options.port, servers, remove);
   try {
-    await initialize(installation, dir);
+    await initialize(installation, dir, options.configuration ?? '');
     servers.push(['primary', await serve(installation, dir, 'primary', options.port)]);
     const standbys = Array.from({ length: options.standbys }, (_, i) => `standby${i + 1}`);
     for (const [i, name] of standbys.entries()) {
@@ -122,11 +125,16 @@ export async function startPostgres(options: PostgresOptions): Promise<Postgres>
   }
 }
 
+/**
+ * Returns the installation, or the reason why there is none. A variable such as `POSTGRES_18_BIN` names the directory
+ * with the programs of one version. It counts only if that version is asked for.
+ */
 export function findInstallation(version: string | undefined): Installation | string {
   const versions = version === undefined ? VERSIONS : [version];
   const directories = versions.map((each) => `/usr/lib/postgresql/${each}/bin`);
-  const initdb = findProgram('initdb', directories);
-  if (initdb === undefined)
+  const named = version === undefined ? undefined : process.env[`POSTGRES_${version}_BIN`];
+  const initdb = findProgram('initdb', [named ?? '', ...directories]);
+  if (initdb === undefined || (version !== undefined && majorVersionOf(initdb) !== version))
     return ['PostgreSQL', version, 'is not installed'].filter(Boolean).join(' ');
   const bin = path.dirname(fs.realpathSync(initdb));
   if (process.getuid?.() !== 0) return { bin, user: undefined };
@@ -135,12 +143,17 @@ export function findInstallation(version: string | undefined): Installation | st
   return { bin, user: { uid: Number(line[1]), gid: Number(line[2]) } };
 }
 
-async function initialize({ bin, user }: Installation, dir: string): Promise<void> {
+function majorVersionOf(program: string): string | undefined {
+  const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
+  return /\(PostgreSQL\) (\d+)/.exec(stdout)?.[1];
+}
+
+async function initialize({ bin, user }: Installation, dir: string, more: string): Promise<void> {
   const data = path.join(dir, 'primary');
   // The C locale sorts strings by code point, as Quorate does.
   const args = ['-D', data, '-U', 'bench', '--auth=trust', '--locale=C', '--encoding=UTF8'];
   await runProgram(path.join(bin, 'initdb'), args, { ...user, cwd: dir });
-  const configuration = `${CONFIGURATION}unix_socket_directories = '${dir}'\n`;
+  const configuration = `${CONFIGURATION}unix_socket_directories = '${dir}'\n${more}\n`;
   fs.appendFileSync(path.join(data, 'postgresql.conf'), configuration);
 }
 

@@ -22,7 +22,7 @@ export function treeRssBytes(pid: number): number | undefined {
   return childrenOf(pid).reduce((sum, child) => sum + (rssBytesOf(child) ?? 0), own);
 }
 
-function childrenOf(pid: number): number[] {
+export function childrenOf(pid: number): number[] {
   try {
     const text = fs.readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
     return text.trim().split(/\s+/).filter(Boolean).map(Number);
