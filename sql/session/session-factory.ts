@@ -5,6 +5,7 @@
 import { cancellationOf } from '../../src/base/cancellation.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isPromise } from '../../src/base/maybe-promise.ts';
+import type { Publishers } from '../../src/base/publishers.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { Backups } from '../../src/base/kv/backups.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
@@ -84,6 +85,8 @@ export interface SessionFactoryOptions {
   readonly scratch?: ScratchFiles;
   /** The node's backup service. Without it, the statements for backups and restores fail. */
   readonly backups?: Backups | undefined;
+  /** The client for the publishers of subscriptions. Without it, this node cannot connect to them. */
+  readonly publishers?: Publishers | undefined;
   /** Runs calls that would block the event loop. Without it, they are computed inline. */
   readonly callRunner?: CallRunner;
   /** The memory limit for all statements and sessions together. Without it, only `work_mem` bounds them. */
@@ -117,6 +120,7 @@ export class SqlSessionFactory implements SessionFactory {
       nodeStatus: options.nodeStatus,
       scratch: options.scratch,
       backups: options.backups,
+      publishers: options.publishers,
       callRunner: options.callRunner,
       memory,
       cacheMemory,

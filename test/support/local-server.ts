@@ -7,6 +7,8 @@ import type { LogFields } from '../../src/base/env/env.ts';
 import { nodeClock } from '../../src/base/env/node/node-clock.ts';
 import { nodeRandom } from '../../src/base/env/node/node-random.ts';
 import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
+import { PublisherClient } from '../../src/app/client/publisher/publisher-client.ts';
+import { tcpDialer } from '../../src/base/env/node/net/tcp-dialer.ts';
 import { clientSockets } from '../../src/base/env/node/net/tcp-sockets.ts';
 import type { ServerCertificates } from '../../src/base/env/node/net/tls-upgrade.ts';
 import type { Sockets, StreamSocket } from '../../src/base/env/sockets.ts';
@@ -63,6 +65,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
   const sessions = new SqlSessionFactory(kv, env, {
     planner: new Planner(),
     backups,
+    publishers: new PublisherClient({ dialer: tcpDialer, scheduler: nodeScheduler }),
     ...(clientRules && { clientRules }),
     ...(databases && { databases }),
   });

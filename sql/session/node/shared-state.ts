@@ -1,4 +1,5 @@
 /** The state that the sessions of a node share. */
+import type { Publishers } from '../../../src/base/publishers.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Backups } from '../../../src/base/kv/backups.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
@@ -74,6 +75,7 @@ export interface SharedState {
   readonly nodeStatus: (() => NodeStatusReport | undefined) | undefined;
   readonly scratch: ScratchFiles | undefined;
   readonly backups: Backups | undefined;
+  readonly publishers: Publishers | undefined;
   readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
   readonly runQueue: RunQueue;

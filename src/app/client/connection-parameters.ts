@@ -48,10 +48,13 @@ export function isFromEnvironment(parameter: Parameter | undefined): boolean {
 }
 
 /** Returns the addresses in the order in which to try them. A single port applies to every host. */
-export function addressesOf({ host, port }: ConnectionParameters): readonly Address[] {
+export function addressesOf(
+  { host, port }: ConnectionParameters,
+  defaultPort = DEFAULT_PORT,
+): readonly Address[] {
   const hosts = (host?.value ?? '').split(',').map((each) => each.trim() || DEFAULT_HOST);
   const ports = (port?.value ?? '').split(',').map((each) => {
-    const number = each.trim() === '' ? DEFAULT_PORT : Number(each);
+    const number = each.trim() === '' ? defaultPort : Number(each);
     if (Number.isInteger(number) && number >= 1 && number <= 65_535) return number;
     throw wrong(`the port in ${port?.origin} must be a number from 1 to 65535`);
   });
@@ -62,7 +65,7 @@ export function addressesOf({ host, port }: ConnectionParameters): readonly Addr
   }
   return hosts.map((each, i) => ({
     host: each.replace(/^\[(.*)\]$/, '$1'),
-    port: ports[i] ?? ports[0] ?? DEFAULT_PORT,
+    port: ports[i] ?? ports[0] ?? defaultPort,
   }));
 }
 
@@ -88,7 +91,8 @@ export function connectOptionsOf(
   };
 }
 
-function timeoutOf(timeout: Parameter | undefined): number | undefined {
+/** Returns the time limit for connecting and logging in, or undefined if there is none. */
+export function timeoutOf(timeout: Parameter | undefined): number | undefined {
   if (timeout === undefined) return CONNECT_TIMEOUT_MS;
   if (!/^\s*-?\d+\s*$/.test(timeout.value)) {
     throw wrong(`connect_timeout in ${timeout.origin} must be a whole number of seconds`);

@@ -63,7 +63,8 @@ export function withoutPasswords(text: string): string {
     .replace(/\b(password\s*=\s*)(?:'(?:\\.|[^'\\])*'|[^\s&'"]+)/gi, '$1***');
 }
 
-function pairsOf(text: string): readonly Pair[] {
+/** Returns all parameters in their order, including empty and unsupported ones. */
+export function pairsOf(text: string): readonly Pair[] {
   const [, afterScheme] = /^postgres(?:ql)?:\/\/(.*)$/is.exec(text) ?? [];
   if (afterScheme !== undefined) return urlPairs(afterScheme);
   if (/^\s*\w+\s*=/.test(text)) return keywordPairs(text);

@@ -3,13 +3,14 @@
  * which does not reveal it to the server.
  */
 import net from 'node:net';
-import tls from 'node:tls';
 import { serialize } from 'pg-protocol';
 import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js';
 import { Parser } from 'pg-protocol/dist/parser.js';
-import { QuorateError } from '../../base/errors.ts';
+import type { ClientTls } from '../../base/env/dialer.ts';
+import { startTls } from '../../base/env/node/net/tcp-dialer.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
 import { passwordForms } from '../../base/saslprep.ts';
-import { ScramClient } from './scram-client.ts';
+import { Authenticator, LoginError } from './authenticator.ts';
 
 export interface ConnectOptions {
   /** A host name or IP address, or the directory that contains the server's Unix socket. */
@@ -26,18 +27,9 @@ export interface ConnectOptions {
   readonly settings?: Readonly<Record<string, string>>;
 }
 
-export interface TlsOptions {
-  /**
-   * The trusted CA certificates. If set, the server's certificate and host name are verified. If omitted, any
-   * certificate is accepted.
-   */
-  readonly ca?: string | undefined;
-  readonly skipsHostCheck?: boolean;
+export interface TlsOptions extends ClientTls {
   /** Continues without encryption if the server does not offer TLS. */
   readonly isOptional?: boolean;
-  /** The client's certificate and private key, in PEM. */
-  readonly cert?: string | undefined;
-  readonly key?: string | undefined;
 }
 
 /** A session that is ready for its first query. The caller must add its listeners to the socket at once. */
@@ -49,20 +41,12 @@ export interface OpenSession {
   readonly secretKey: number;
 }
 
-type LoginErrorCode = 'timeout' | 'closed' | 'protocol' | 'no_tls' | 'no_password' | 'method';
-
-/** A failure that the client has detected. An error from the server is a `DatabaseError`. */
-export class LoginError extends QuorateError<LoginErrorCode> {
-  override readonly name = 'LoginError';
-}
-
 /** The members that the messages of the startup phase may have. */
 type StartupMessage = BackendMessage & {
   readonly parameterName: string;
   readonly parameterValue: string;
   readonly processID: number;
   readonly secretKey: number;
-  readonly data: string;
 };
 
 /**
@@ -121,53 +105,21 @@ async function requestTls(socket: net.Socket, { isOptional }: TlsOptions): Promi
   throw new LoginError('no_tls', 'the server does not support TLS');
 }
 
-function startTls(socket: net.Socket, host: string, security: TlsOptions): tls.TLSSocket {
-  const { ca, cert, key, skipsHostCheck } = security;
-  return tls.connect({
-    socket,
-    host,
-    ca,
-    cert,
-    key,
-    rejectUnauthorized: ca !== undefined,
-    ...(net.isIP(host) === 0 && { servername: host }),
-    ...(skipsHostCheck === true && { checkServerIdentity: () => undefined }),
-  });
-}
-
 function authenticate(
   socket: net.Socket,
   options: ConnectOptions,
   password: string | undefined,
 ): Promise<OpenSession> {
-  const scram = new ScramClient(password ?? '');
+  const authenticator = new Authenticator({ user: options.user, password });
   const parameters = new Map<string, string>();
   const session = { socket, options, parameters, processId: 0, secretKey: 0 };
   const parser = new Parser();
   return new Promise((resolve, reject) => {
     const onMessage = (message: StartupMessage): void => {
+      const answer = authenticator.answer(message);
+      if (isPromise(answer)) answer.then((bytes) => bytes && socket.write(bytes), reject);
+      else if (answer !== undefined) socket.write(answer);
       switch (message.name) {
-        case 'authenticationSASL':
-          if (password === undefined) {
-            throw new LoginError('no_password', 'the server requires a password');
-          }
-          socket.write(serialize.sendSASLInitialResponseMessage('SCRAM-SHA-256', scram.first()));
-          return;
-        case 'authenticationSASLContinue':
-          scram
-            .final(message.data)
-            .then((answer) => socket.write(serialize.sendSCRAMClientFinalMessage(answer)), reject);
-          return;
-        case 'authenticationSASLFinal':
-          scram.check(message.data);
-          requireServerProof(scram);
-          return;
-        case 'authenticationOk':
-          requireServerProof(scram);
-          return;
-        case 'authenticationCleartextPassword':
-        case 'authenticationMD5Password':
-          throw new LoginError('method', 'the server asks for the password without SCRAM-SHA-256');
         case 'parameterStatus':
           parameters.set(message.parameterName, message.parameterValue);
           return;
@@ -178,7 +130,6 @@ function authenticate(
         case 'error':
           throw message as unknown as DatabaseError;
         case 'readyForQuery':
-          requireServerProof(scram);
           socket.off('data', onData).off('close', onClose);
           resolve(session);
           return;
@@ -203,13 +154,6 @@ function authenticate(
     const { user, database, settings } = options;
     socket.write(serialize.startup({ user, database, ...settings }));
   });
-}
-
-function requireServerProof(scram: ScramClient): void {
-  if (!scram.isUnfinished) return;
-  throw new Error(
-    'SCRAM authentication failed: the server did not prove that it knows the password',
-  );
 }
 
 /** Waits for a socket event and returns its argument. Rejects if the socket fails or ends first. */

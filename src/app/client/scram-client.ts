@@ -8,17 +8,23 @@ import { saslprep } from '../../base/saslprep.ts';
 
 const NONCE_BYTES = 18;
 const KEY_BYTES = 32;
-/** The GS2 header of a client that does not support channel binding. */
-const HEADER = 'n,,';
+/** PostgreSQL's default is 4096. A far higher count would occupy a thread for minutes. */
+const ITERATIONS_MAX = 10_000_000;
 
 export class ScramClient {
   readonly #password: string;
   readonly #nonce = randomBytes(NONCE_BYTES).toString('base64');
+  readonly #binding: Uint8Array | undefined;
+  /** The GS2 header, which says whether the client uses channel binding. */
+  readonly #header: string;
   #proofOfServer: string | undefined;
   #isUnfinished = false;
 
-  constructor(password: string) {
+  /** `binding` is the TLS connection's `tls-server-end-point`, for SCRAM-SHA-256-PLUS. */
+  constructor(password: string, binding?: Uint8Array) {
     this.#password = password;
+    this.#binding = binding;
+    this.#header = binding === undefined ? 'n,,' : 'p=tls-server-end-point,,';
   }
 
   /** Whether an exchange has begun and the server has not yet proved that it knows the password. */
@@ -28,7 +34,7 @@ export class ScramClient {
 
   first(): string {
     this.#isUnfinished = true;
-    return HEADER + this.#bare();
+    return this.#header + this.#bare();
   }
 
   /** Computes the client-final message from the server-first message. */
@@ -37,6 +43,8 @@ export class ScramClient {
       /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(message) ?? [];
     if (!nonce.startsWith(this.#nonce))
       throw new Error('SCRAM authentication failed: the server returned the wrong nonce');
+    if (Number(iterations) > ITERATIONS_MAX)
+      throw new Error('SCRAM authentication failed: the server asks for too many iterations');
     const salted = await promisify(pbkdf2)(
       saslprep(this.#password),
       Buffer.from(salt, 'base64'),
@@ -45,7 +53,8 @@ export class ScramClient {
       'sha256',
     );
     const clientKey = hmac(salted, 'Client Key');
-    const withoutProof = `c=${Buffer.from(HEADER).toString('base64')},r=${nonce}`;
+    const channel = Buffer.concat([Buffer.from(this.#header), this.#binding ?? Buffer.of()]);
+    const withoutProof = `c=${channel.toString('base64')},r=${nonce}`;
     const signed = [this.#bare(), message, withoutProof].join(',');
     const signature = hmac(createHash('sha256').update(clientKey).digest(), signed);
     const proof = Buffer.from(clientKey.map((byte, i) => byte ^ (signature[i] ?? 0)));

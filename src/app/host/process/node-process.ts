@@ -37,6 +37,8 @@ import type { HttpServer } from '../../../base/env/node/net/http-server.ts';
 import { serveHttp } from '../../../base/env/node/net/http-server.ts';
 import { NodeCertificates } from '../../../base/env/node/net/node-certificates.ts';
 import { RefusalLog } from '../../../base/env/node/net/refusal-log.ts';
+import { tcpDialer } from '../../../base/env/node/net/tcp-dialer.ts';
+import { PublisherClient } from '../../client/publisher/publisher-client.ts';
 import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
 import { nodeClock } from '../../../base/env/node/node-clock.ts';
 import { nodeRandom } from '../../../base/env/node/node-random.ts';
@@ -355,6 +357,7 @@ async function openNode(
         databases: FIRST_DATABASE_NAMES,
         isReady,
         backups,
+        publishers: new PublisherClient({ dialer: tcpDialer, scheduler: env.scheduler }),
         scratch,
         callRunner: new CallPool(
           callWorkersOf(memoryBytes ?? containerBytes, heapLimitBytes()),

@@ -71,7 +71,7 @@ function problemOf(socket: tls.TLSSocket): string | undefined {
  * Computes the `tls-server-end-point` channel binding of RFC 5929. It hashes the certificate with its signature's hash
  * function, or with SHA-256 in place of MD5 and SHA-1.
  */
-function bindingOf({ raw }: X509Certificate): Uint8Array | undefined {
+export function bindingOf({ raw }: { readonly raw: Buffer }): Uint8Array | undefined {
   const hash = HASHES.get(signatureOf(raw));
   return hash === undefined ? undefined : createHash(hash).update(raw).digest();
 }

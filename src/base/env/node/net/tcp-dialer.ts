@@ -1,0 +1,102 @@
+/** The real outgoing connections of a node, over TCP or Unix sockets. */
+import fs from 'node:fs/promises';
+import net from 'node:net';
+import tls from 'node:tls';
+import type { ClientTls, DialedSocket, Dialer, DialHandlers } from '../../dialer.ts';
+import { bindingOf } from './tls-upgrade.ts';
+
+/** TCP keepalive probes start after this much idle time. Node.js then sends ten probes, one per second. */
+const KEEPALIVE_IDLE_MS = 30_000;
+const PEM_BYTES_MAX = 4 << 20;
+
+export const tcpDialer: Dialer = {
+  dial: (address, handlers) => new TcpClientSocket(address, handlers),
+
+  async readPem(path) {
+    const stats = await fs.stat(path);
+    if (!stats.isFile() || stats.size > PEM_BYTES_MAX) {
+      throw new Error('it is not a regular file of at most 4 MiB');
+    }
+    return fs.readFile(path, 'utf8');
+  },
+
+  systemRoots: () => tls.rootCertificates.join('\n'),
+};
+
+/** Starts the client's side of a TLS handshake on an open connection to `host`. */
+export function startTls(socket: net.Socket, host: string, security: ClientTls): tls.TLSSocket {
+  const { ca, cert, key, skipsHostCheck } = security;
+  return tls.connect({
+    socket,
+    host,
+    ca,
+    cert,
+    key,
+    rejectUnauthorized: ca !== undefined,
+    ...(net.isIP(host) === 0 && { servername: host }),
+    ...(skipsHostCheck === true && { checkServerIdentity: () => undefined }),
+  });
+}
+
+class TcpClientSocket implements DialedSocket {
+  /** The TCP socket, replaced by the TLS socket on top of it once encryption starts. */
+  #socket: net.Socket;
+  readonly #host: string;
+  readonly #handlers: DialHandlers;
+  #isClosed = false;
+
+  constructor(address: Parameters<Dialer['dial']>[0], handlers: DialHandlers) {
+    this.#host = 'host' in address ? address.host : '';
+    this.#handlers = handlers;
+    this.#socket = net.connect({
+      ...address,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEPALIVE_IDLE_MS,
+    });
+    this.#listen();
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.#socket.writable) this.#socket.write(bytes);
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+
+  encrypt(security: ClientTls): Promise<Uint8Array | undefined> {
+    return new Promise((resolve, reject) => {
+      this.#socket.removeAllListeners('data');
+      const socket = startTls(this.#socket, this.#host, security);
+      this.#socket = socket;
+      socket.once('error', reject).once('close', () => reject(new Error(CLOSED)));
+      socket.once('secureConnect', () => resolve(bindingOf(socket.getPeerCertificate())));
+      this.#listen();
+    });
+  }
+
+  #listen(): void {
+    this.#socket
+      .on('data', (bytes: Buffer) => this.#handlers.onData(bytes))
+      // The error for a name with several addresses has a code but no message.
+      .on('error', (error: NodeJS.ErrnoException) => this.#onClose(error.message || error.code))
+      .on('close', () => this.#onClose());
+  }
+
+  #onClose(reason = CLOSED): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#handlers.onClose(reason);
+  }
+}
+
+const CLOSED = 'the server closed the connection';
