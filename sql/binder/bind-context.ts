@@ -162,6 +162,8 @@ export class BindContext {
    * changes.
    */
   readonly labels: { readonly position: number; readonly type: SqlType }[] = [];
+  /** The literals whose values may depend on the time or on the session's settings. */
+  sessionLiterals: { readonly position: number; readonly type: SqlType }[] | undefined;
   /** The fields of user-defined row types that were read. Stored text depends on them. */
   fields: FieldUse[] | undefined;
   readonly #catalog: CatalogNames;

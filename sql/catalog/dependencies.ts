@@ -16,6 +16,8 @@ export type PartKindName =
   | 'trigger'
   | 'policy'
   | 'statistics'
+  | 'published table'
+  | 'published schema'
   | 'rule';
 
 /** The kinds of objects that have no descriptor. An extension member is a built-in operator class or dictionary. */

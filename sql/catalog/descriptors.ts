@@ -30,6 +30,8 @@ import type {
   TriggerDescriptor,
 } from './routines/routines.ts';
 import type { ConfigurationDescriptor, SearchDescriptor } from './types/search-objects.ts';
+import type { PublicationDescriptor } from './publications.ts';
+import type { WriteRefusals } from './tables/replica-identity.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -238,6 +240,8 @@ export interface TableTraits {
   readonly ofTypeId?: number | undefined;
   /** Absent for REPLICA IDENTITY DEFAULT. */
   readonly replicaIdentity?: 'full' | 'nothing' | 'index' | undefined;
+  /** Absent if the table's publications allow updates and deletes. */
+  readonly writeRefusals?: WriteRefusals | undefined;
   readonly columnGroups?: readonly ColumnGroup[] | undefined;
   /** Set if the table is a materialized view. */
   readonly materialized?: MaterializedQuery | undefined;
@@ -501,6 +505,7 @@ export type Descriptor =
   | RelationDescriptor
   | TypeDescriptor
   | CollationDescriptor
+  | PublicationDescriptor
   | SearchDescriptor
   | RoutineDescriptor
   | OverloadsDescriptor
@@ -510,6 +515,7 @@ export function asRelation(found: Descriptor | undefined): RelationDescriptor | 
   switch (found?.kind) {
     case 'type':
     case 'collation':
+    case 'publication':
     case 'text search configuration':
     case 'text search dictionary':
     case 'routine':

@@ -12,6 +12,7 @@ const PREFIXES = {
   collation: '\0\0',
   'text search configuration': '\0text search configuration\0',
   'text search dictionary': '\0text search dictionary\0',
+  publication: '\0publication\0',
   type: '\0',
   relation: '',
 } as const;
@@ -27,6 +28,7 @@ const NAMING: Readonly<Record<Descriptor['kind'], readonly [Namespace, NameEntry
   sequence: ['relation', 'sequence'],
   type: ['type', 'type'],
   collation: ['collation', 'collation'],
+  publication: ['publication', 'publication'],
   'text search configuration': ['text search configuration', 'search'],
   'text search dictionary': ['text search dictionary', 'search'],
   overloads: ['routine', 'overloads'],

@@ -41,6 +41,9 @@ export const FOLD_CONTEXT: EvalContext = {
     identify: noSession,
     addressOf: noSession,
     comment: noSession,
+    get publications(): never {
+      return noSession();
+    },
     get routines(): never {
       return noSession();
     },

@@ -23,6 +23,7 @@ import { isType, partsOf, userTypeName } from '../types/user-types.ts';
 import { graphRowsOf, storedGraphRows } from './dependency-graph.ts';
 import type { ObjectKinds } from './object-kind.ts';
 import { findObject, referencesOf } from './object-kind.ts';
+import { hasWriteRefusals, writeRefusalsOf } from '../catalog/tables/replica-identity.ts';
 
 type Descriptors = ReadonlyMap<number, Descriptor>;
 
@@ -40,11 +41,18 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
   const names = new Map(
     (yield* catalog.rowsOfPart('names')).map(({ key, value }) => [key, decodeName(value)]),
   );
+  const publications = stored.filter((each) => each.kind === 'publication');
   const problems: string[] = [];
   for (const descriptor of stored) {
     const { kind, id, schema, name } = descriptor;
     const found = [...staleCopies(descriptor, all), ...missingBackPointers(descriptor, all)];
-    if (!(yield* catalog.hasSchema(schema))) found.push('is in a schema that does not exist');
+    if (descriptor.kind === 'table') {
+      const refusals = writeRefusalsOf(descriptor, publications, (other) => all.get(other));
+      if (!hasWriteRefusals(descriptor, refusals))
+        found.push('refuses other writes than its publications require');
+    }
+    if (kind !== 'publication' && !(yield* catalog.hasSchema(schema)))
+      found.push('is in a schema that does not exist');
     for (const [key, entry] of nameEntriesOf(descriptor)) {
       const stored = names.get(keys.name(schema, key));
       if (stored?.id === id && stored.kind === entry.kind) names.delete(keys.name(schema, key));

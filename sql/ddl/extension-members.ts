@@ -33,6 +33,7 @@ const CHANGEABLE: ReadonlySet<string> = new Set([
   'columnGroups',
   'replicaIdentity',
   'isReplicaIdentity',
+  'writeRefusals',
   'isClustered',
   'nextIndexId',
 ]);

@@ -37,6 +37,7 @@ import { sameType } from '../types/sql-type.ts';
 import { SchemaNames } from './schema-names.ts';
 import { updateReplicaCount } from './table-replicas.ts';
 import { propagateTypeChange } from './type-propagation.ts';
+import { mayChangeRefusals } from '../catalog/tables/replica-identity.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -145,7 +146,13 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
       yield* updateReplicaCount(this, known, after);
       if (after.family !== undefined && !unsettled.has(id)) unsettled.set(id, known);
     }
+    if (after.kind === 'table' ? mayChangeRefusals(known, after) : after.kind === 'publication')
+      this.#noteRepublished(id, before);
     yield* propagateTypeChange(this, before, after);
+  }
+
+  #noteRepublished(id: number, before: Descriptor | undefined): void {
+    if (!this.ports.republished.has(id)) this.ports.republished.set(id, before);
   }
 
   /** Removes a descriptor with its names and its dependency edges. It does not look for dependents (see drop.ts). */
@@ -157,6 +164,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
     yield* catalog.remove(id);
     yield* updateGraph(this, descriptor, undefined);
+    if (descriptor.kind === 'publication') this.#noteRepublished(id, descriptor);
   }
 
   /**

@@ -1,7 +1,12 @@
 /** The interface through which DDL statements use their session. */
 import type { SessionTxn, LockOptions, NodeInfo } from '../../src/base/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { SequenceDescriptor, SequenceValue, TableDescriptor } from '../catalog/descriptors.ts';
+import type {
+  Descriptor,
+  SequenceDescriptor,
+  SequenceValue,
+  TableDescriptor,
+} from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import type { ObjectKinds } from './object-kind.ts';
@@ -58,6 +63,11 @@ export interface SchemaPorts {
    * descriptor before the change. See inheritance-propagation.ts.
    */
   readonly unsettled: Map<number, TableDescriptor | undefined>;
+  /**
+   * The publications and tables whose changes may make tables refuse other writes than before. Maps each id to the
+   * descriptor before the statement. See write-refusals.ts.
+   */
+  readonly republished: Map<number, Descriptor | undefined>;
   uniqueInt(): bigint;
   nodes(): readonly NodeInfo[];
   clusterVersion(): number;

@@ -83,12 +83,12 @@ export class SchemaPrivileges {
     yield* this.requireDatabasePrivilege('C');
   }
 
-  /** Fails with 42501 unless the user has the privilege on the current database: `C` is CREATE and `T` is TEMPORARY. */
-  *requireDatabasePrivilege(letter: 'C' | 'T'): Steps<void> {
+  /** Fails with 42501 unless `role` has the privilege on the current database: `C` is CREATE and `T` is TEMPORARY. */
+  *requireDatabasePrivilege(letter: 'C' | 'T', role = this.ports.user.oid): Steps<void> {
     const { catalog } = this.ports;
     const roles = yield* catalog.roles();
     const database = ownedObject(roles, 'd', catalog.database);
-    if ((yield* this.userPrivileges()).privileges('d', database).includes(letter)) return;
+    if (privilegesOfRole(roles, role).privileges('d', database).includes(letter)) return;
     throw permissionDenied('database', databaseWithOid(roles, catalog.database)?.name ?? '');
   }
 }

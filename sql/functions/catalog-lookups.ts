@@ -4,6 +4,7 @@ import type { ObjectNames } from '../types/format-context.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
 import type { PartitionHooks } from './system/partition-functions.ts';
 import type { RoutineHooks } from './system/routine-functions.ts';
+import type { PublicationHooks } from './system/publication-functions.ts';
 
 /** The key spans that store a relation: those of its own rows, and those of its secondary indexes. */
 export interface StoredSpans {
@@ -102,6 +103,7 @@ export interface CatalogLookups extends ObjectNames {
   comment(catalog: string | undefined, object: number, column: number): string | null;
   readonly privileges: PrivilegeHooks;
   readonly partitions: PartitionHooks;
+  readonly publications: PublicationHooks;
   readonly routines: RoutineHooks;
   readonly search: SearchHooks;
 }

@@ -39,6 +39,16 @@ import { TYPE_INTROSPECTION } from './type/introspection.ts';
 import { ARRAY_TYPE_KIND, ROW_TYPE_KIND, TYPE_KIND } from './type/kind.ts';
 import { RULE_INTROSPECTION } from './view/introspection.ts';
 import { RULE_KIND, VIEW_KIND } from './view/kind.ts';
+import {
+  PUBLICATION_INTROSPECTION,
+  PUBLISHED_SCHEMA_INTROSPECTION,
+  PUBLISHED_TABLE_INTROSPECTION,
+} from './publication/introspection.ts';
+import {
+  PUBLICATION_KIND,
+  PUBLISHED_SCHEMA_KIND,
+  PUBLISHED_TABLE_KIND,
+} from './publication/kind.ts';
 
 export const KINDS: IntrospectedKinds = {
   table: { ...TABLE_KIND, introspection: TABLE_INTROSPECTION },
@@ -62,6 +72,9 @@ export const KINDS: IntrospectedKinds = {
     introspection: CONFIGURATION_INTROSPECTION,
   },
   'text search dictionary': { ...DICTIONARY_KIND, introspection: DICTIONARY_INTROSPECTION },
+  publication: { ...PUBLICATION_KIND, introspection: PUBLICATION_INTROSPECTION },
+  'published table': { ...PUBLISHED_TABLE_KIND, introspection: PUBLISHED_TABLE_INTROSPECTION },
+  'published schema': { ...PUBLISHED_SCHEMA_KIND, introspection: PUBLISHED_SCHEMA_INTROSPECTION },
   schema: { ...SCHEMA_KIND, introspection: SCHEMA_INTROSPECTION },
   extension: { ...EXTENSION_KIND, introspection: EXTENSION_INTROSPECTION },
   'extension member': { ...EXTENSION_MEMBER_KIND, introspection: NO_INTROSPECTION },

@@ -32,7 +32,6 @@ const KINDS: Readonly<Record<string, Kind>> = {
   conversion: ABSENT,
   'event trigger': ABSENT,
   'foreign data wrapper': { ...ABSENT, shown: 'foreign-data wrapper' },
-  publication: ABSENT,
   server: ABSENT,
   statistics: { ...ABSENT, shown: 'statistics object' },
   subscription: ABSENT,

@@ -35,6 +35,7 @@ import { addressOfFound } from '../ddl/schema-names.ts';
 import { findSearchObject } from './text-search/search-objects.ts';
 import { triggerAddress } from './trigger/trigger-changes.ts';
 import { typeToComment } from './type/user-types.ts';
+import { publicationAddress } from './publication/publications.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const text = statement.text === '' ? undefined : statement.text;
@@ -73,6 +74,10 @@ function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | und
       return yield* statisticsAddress(editor, named, false);
     case 'policy':
       return yield* policyAddress(editor, on, named.name);
+    case 'publication':
+      if (name.length > 1)
+        throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'publication name cannot be qualified');
+      return yield* publicationAddress(editor, named.name, false);
     case 'trigger':
       return yield* triggerAddress(editor, on, named.name);
     case 'constraint':

@@ -16,6 +16,7 @@ import type { Found } from '../ddl/schema-names.ts';
 import { addressOfFound, writtenName } from '../ddl/schema-names.ts';
 import { searchObjectToDrop } from './text-search/search-objects.ts';
 import { typeToDrop } from './type/user-types.ts';
+import { publicationAddress } from './publication/publications.ts';
 
 export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void> {
   const found: Address[] = [];
@@ -49,6 +50,8 @@ function objectToDrop(
     case 'text search configuration':
     case 'text search dictionary':
       return searchObjectToDrop(editor, objectType, name, ifExists);
+    case 'publication':
+      return publicationAddress(editor, name.name, ifExists);
     case 'collation':
       return collationToDrop(editor, name, ifExists);
     default:

@@ -17,6 +17,10 @@ export const ANY_OBJECT = 0;
 
 export function mentionedIds(descriptor: Descriptor): number[] {
   if (descriptor.kind === 'routine') return [...mentionedByRoutine(descriptor)];
+  if (descriptor.kind === 'publication')
+    return descriptor.tables.flatMap((each) =>
+      (each.columnIds ?? each.filter) ? each.tableId : [],
+    );
   const relation = asRelation(descriptor);
   return relation === undefined ? [] : [...mentionedByRelation(relation)];
 }

@@ -43,6 +43,7 @@ import { ANY_OBJECT, mentionedIds } from './mentioned-objects.ts';
 import { haveSameKeys } from './referenced-keys.ts';
 import { indexesOf } from './table-parts.ts';
 import type { IntrospectedKinds } from './introspection.ts';
+import type { PublicationDescriptor } from '../catalog/publications.ts';
 
 /** An object that has a row in `pg_class`, which includes indexes. */
 export type Relation = RelationDescriptor | TableIndex;
@@ -220,6 +221,10 @@ export class SchemaSnapshot {
 
   get collations(): readonly CollationDescriptor[] {
     return this.nonRelations.descriptors.filter((each) => each.kind === 'collation');
+  }
+
+  get publications(): readonly PublicationDescriptor[] {
+    return this.nonRelations.descriptors.filter((each) => each.kind === 'publication');
   }
 
   get searchObjects(): readonly SearchDescriptor[] {

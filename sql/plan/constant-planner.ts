@@ -63,6 +63,7 @@ import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import { requireRunnableWithoutSession } from './stored-rules.ts';
 import { resolveBody } from './standard-body.ts';
+import { storedRowFilter } from './publication-filter.ts';
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, Map<string, TableCheck>>();
@@ -202,6 +203,7 @@ export class ConstantPlanner {
         bindPolicyCondition(contextIn(text, catalog, notes), table, expr);
         return { sql: printExpression(notes.qualify(expr)), uses: notes.uses() };
       },
+      rowFilter: (expr, table, names) => storedRowFilter(expr, table, { text, names, evalContext }),
       conversion: (table, column, type, using) =>
         conversion(table, { column, type, using }, text, evalContext),
     };

@@ -14,6 +14,7 @@ import type {
 import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { CreateTrigger } from '../parser/ast/ast-routine.ts';
 import type { TableWithConfigurations } from '../catalog/types/search-objects.ts';
+import type { RowFilter } from '../catalog/publications.ts';
 
 /** Binds and checks the expressions of DDL statements, and converts them to the form that the catalog stores. */
 export interface SchemaExpressions {
@@ -60,6 +61,8 @@ export interface SchemaExpressions {
   ): PolicyCondition;
   /** Binds the condition of a row security policy. May throw `CatalogMiss`. */
   policyCondition(expr: Expr, table: TableDescriptor, names: CatalogNames): PolicyCondition;
+  /** Binds the WHERE clause of a published table. May throw `CatalogMiss`. */
+  rowFilter(expr: Expr, table: TableDescriptor, names: CatalogNames): RowFilter;
   /**
    * Returns a function that computes a column's value in its new type, with the `USING` expression or else the
    * assignment cast.

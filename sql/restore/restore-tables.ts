@@ -215,7 +215,7 @@ function* writeObjects(
   source: BackupDatabase,
   objects: Objects,
 ): Steps<void> {
-  const { txn, lock, catalog, kinds, unsettled } = editor.ports;
+  const { txn, lock, catalog, kinds, unsettled, republished } = editor.ports;
   for (let object of objects.values()) {
     yield* editor.ports.yieldIfDue();
     if (object.kind === 'routine') {
@@ -235,7 +235,10 @@ function* writeObjects(
       yield* catalog.writeName(schema, name, entry);
     yield* catalog.write(object);
     yield* updateGraph(editor, undefined, object);
-    if (object.kind === 'table') yield* inheritReplicaCount(editor, object, id);
+    if (object.kind !== 'table') continue;
+    yield* inheritReplicaCount(editor, object, id);
+    // The table's refusals in the backup came from the publications there.
+    republished.set(id, undefined);
   }
   for (const id of source.isGraphStale ? objects.keys() : []) {
     const written = must(yield* editor.descriptor(id)) as Ownable;

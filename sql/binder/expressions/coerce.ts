@@ -202,6 +202,7 @@ function coerceUnknown(
   // The value depends on the time or on settings, so the cast runs at execution. Try it now to report invalid input
   // early.
   if (value !== null) ctx.at(position, () => cast.apply(value, ctx.evalContext));
+  (ctx.sessionLiterals ??= []).push({ position, type: to });
   return { kind: 'cast', type: to, operand: scalar, cast };
 }
 

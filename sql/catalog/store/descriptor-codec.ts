@@ -73,11 +73,21 @@ const FORMAT_WITH_DERIVED = 14;
  * table.
  */
 const FORMAT_WITH_INHERITANCE = 15;
+/** Format of publications, and of tables that refuse writes because of one. An older node would allow the writes. */
+const FORMAT_OF_PUBLICATIONS = 16;
 
 /** The object that a catalog name refers to. The name of an index leads to its table. */
 export interface NameEntry {
   readonly kind:
-    'table' | 'sequence' | 'index' | 'view' | 'type' | 'collation' | 'search' | 'overloads';
+    | 'table'
+    | 'sequence'
+    | 'index'
+    | 'view'
+    | 'type'
+    | 'collation'
+    | 'search'
+    | 'overloads'
+    | 'publication';
   /** The descriptor's id. For an index, this is the id of its table. */
   readonly id: number;
 }
@@ -93,7 +103,7 @@ export function encodeDescriptor(descriptor: Descriptor): Uint8Array {
 export function decodeDescriptor(bytes: Uint8Array): Descriptor {
   const parsed = revive(JSON.parse(Buffer.from(bytes).toString('utf8')));
   const { format, descriptor } = parsed as { format: number; descriptor: Descriptor };
-  if (format < FORMAT || format > FORMAT_WITH_INHERITANCE)
+  if (format < FORMAT || format > FORMAT_OF_PUBLICATIONS)
     throw internalError(`descriptor has unknown format ${format}`);
   return descriptor.kind === 'table' ? withDerivedOids(descriptor) : descriptor;
 }
@@ -114,6 +124,7 @@ function formatOf(descriptor: Descriptor): number {
       : FORMAT_WITH_ENUMS;
   }
   if (descriptor.kind === 'collation') return FORMAT_WITH_COLLATIONS;
+  if (descriptor.kind === 'publication') return FORMAT_OF_PUBLICATIONS;
   if (descriptor.kind === 'sequence') return FORMAT;
   if (isSearchObject(descriptor)) return FORMAT_WITH_INVERTED;
   if (descriptor.kind === 'routine' || descriptor.kind === 'overloads') return FORMAT_OF_ROUTINES;
@@ -133,6 +144,7 @@ function formatOf(descriptor: Descriptor): number {
 function formatsOfTable(table: TableDescriptor): readonly (number | false)[] {
   const { indexes } = table;
   return [
+    table.traits?.writeRefusals !== undefined && FORMAT_OF_PUBLICATIONS,
     table.family !== undefined && FORMAT_WITH_INHERITANCE,
     indexes.some((index) => index.isInverted) && FORMAT_WITH_INVERTED,
     indexes.some(isExclusion) && FORMAT_WITH_MODULE_AND_RANGE_TYPES,

@@ -525,8 +525,8 @@ export class TxnCatalog {
     );
   }
 
-  /** Returns the tables or the overload lists of a schema, oldest first. They are found through its name entries. */
-  *descriptorsIn<K extends 'table' | 'overloads'>(
+  /** Returns the descriptors of one kind in a schema, oldest first. They are found through its name entries. */
+  *descriptorsIn<K extends 'table' | 'overloads' | 'publication'>(
     schema: string,
     kind: K,
   ): Steps<Extract<Descriptor, { kind: K }>[]> {

@@ -166,6 +166,20 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     columns: { pid: 's.pid', gss_authenticated: 's.gss_auth', encrypted: 's.gss_enc' },
     from: 'FROM pg_catalog.pg_stat_get_activity(NULL) s WHERE s.client_port IS NOT NULL',
   },
+  pg_publication_tables: {
+    columns: {
+      pubname: 'p.pubname',
+      schemaname: 'n.nspname',
+      tablename: 'c.relname',
+      attnames: `(SELECT pg_catalog.array_agg(a.attname ORDER BY a.attnum) FROM pg_catalog.pg_attribute a
+        WHERE a.attrelid = t.relid AND a.attnum > 0 AND (t.attrs IS NULL OR a.attnum = ANY (t.attrs)))`,
+      rowfilter: 'pg_catalog.pg_get_expr(t.qual, t.relid)',
+    },
+    from: `FROM pg_catalog.pg_publication p
+      CROSS JOIN LATERAL pg_catalog.pg_get_publication_tables(p.pubname) t
+      JOIN pg_catalog.pg_class c ON c.oid = t.relid
+      JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace`,
+  },
   pg_policies: {
     columns: {
       schemaname: 'n.nspname',

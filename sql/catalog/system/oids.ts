@@ -27,6 +27,9 @@ export const CLASS = {
   template: 3764,
   policy: 3256,
   statistics: 3381,
+  publication: 6104,
+  publishedTable: 6106,
+  publishedSchema: 6237,
   defaultAcl: 826,
   role: 1260,
 } as const;
@@ -41,6 +44,7 @@ const CLASSES: Readonly<Record<ClassWord, number>> = {
   roles: CLASS.role,
   type: CLASS.type,
   collation: CLASS.collation,
+  publication: CLASS.publication,
   'text search configuration': CLASS.configuration,
   'text search dictionary': CLASS.dictionary,
   routine: CLASS.function,

@@ -30,6 +30,7 @@ import type { EventHandler } from '../triggers/event-queue.ts';
 import { RowChanger } from '../triggers/row-changer.ts';
 import type { ChangeScope } from '../triggers/statement-triggers.ts';
 import { rowOfRoot } from '../triggers/statement-triggers.ts';
+import { checkNotRefused } from '../tables/refused-writes.ts';
 
 /** The referencing table and the objects built for it, valid for one version of the schema. */
 interface Target {
@@ -144,6 +145,7 @@ export class ReferentialActionHandler implements EventHandler {
   *#act(target: Target, key: Key, event: Row): Steps<void> {
     const { link, tree, referrers } = target;
     const { ports } = this.#context;
+    yield* checkNotRefused(ports.txn, link.from, this.#deletes ? 'delete' : 'update');
     const host = ports.tables.triggers;
     const scope = (target.scope ??= this.#context.scopeOf({
       table: link.from,

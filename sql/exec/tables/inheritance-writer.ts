@@ -41,6 +41,7 @@ import type {
 } from './table-writer.ts';
 import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
+import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -144,6 +145,7 @@ export class InheritanceWriter implements RowWriter {
     if (this.#stays(member, made) || this.#proposed !== undefined) return made;
     // A row that changes partition also fires DELETE and INSERT triggers. If only the insert is skipped, the row is
     // lost.
+    requireNotRefused(member.table, 'update');
     if (!(yield* this.#approveRemoval(key, before))) return undefined;
     if (leafFor(this.#tree, made)?.table.triggers === undefined)
       return yield* this.#approveInsert(made, 'update');
@@ -307,6 +309,7 @@ export class InheritanceWriter implements RowWriter {
         detail: 'The result tuple would appear in a different partition than the original tuple.',
       });
     }
+    requireNotRefused(from.member.table, 'update');
     const { writer, row } = yield* this.#routed(after, 'update');
     if (!this.#erased.delete(key)) yield* wait(from.writer.erase(key, from.row));
     from.writer.reportRemoved(from.row, { table: writer.table, row });

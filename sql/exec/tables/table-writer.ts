@@ -40,6 +40,7 @@ import { exclusionOf } from '../constraints/exclusion.ts';
 import { asBuffer } from '../../../src/base/bytes.ts';
 import { piecesIn } from '../indexes/entry-values.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
+import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -381,6 +382,7 @@ export class TableWriter {
 
   /** Updates the row whose current key is `key`. The caller must have locked it. */
   *update(key: Key, before: Row, after: Row): Steps<void> {
+    requireNotRefused(this.table, 'update');
     if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
     else yield* evaluating(() => this.checkRow(after, 'update'));
     const { txn, watcher } = this.#ports;
@@ -417,6 +419,7 @@ export class TableWriter {
 
   /** Deletes the row with this key. The caller must have locked it. */
   remove(key: Key, before: Row): MaybePromise<void> {
+    requireNotRefused(this.table, 'delete');
     this.reportRemoved(before);
     return this.#thenAfterWrite(this.erase(key, before));
   }

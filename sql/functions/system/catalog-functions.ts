@@ -1,6 +1,6 @@
 /**
  * System catalog information functions, such as `pg_get_indexdef` and `has_table_privilege`. They look objects up
- * through `EvalContext.objectNames`. For features that Quorate lacks, such as rules and publications, they return what
+ * through `EvalContext.objectNames`. For features that Quorate lacks, such as rules, they return what
  * PostgreSQL returns for an unknown OID.
  */
 import { listArray } from '../../types/arrays/array.ts';
@@ -44,6 +44,7 @@ import { ROUTINE_FUNCTIONS } from './routine-functions.ts';
 import type { FunctionCall } from '../../parser/ast/ast.ts';
 import type { Implementation, ParameterList, ResultOf } from '../signature.ts';
 import { optional } from '../signature.ts';
+import { PUBLICATION_FUNCTIONS } from './publication-functions.ts';
 
 function catalogFunction<const A extends ParameterList, R extends SqlType>(
   name: string,
@@ -140,7 +141,6 @@ const DEFINITIONS: readonly FunctionEntry[] = [
   catalogFunction('pg_get_statisticsobjdef_columns', [OID], TEXT, (id, { objectNames }) =>
     objectNames.statisticsDefinition(id, false),
   ),
-  constantFunction('pg_get_replica_identity_index', [REGCLASS], REGCLASS, null),
 ];
 
 const TEXTS = must(arrayOf(TEXT));
@@ -410,7 +410,6 @@ const PROPERTIES: readonly FunctionEntry[] = [
     (table, column, byTriggers, { objectNames }) =>
       objectNames.isUpdatableColumn(table, column, byTriggers),
   ),
-  constantFunction('pg_relation_is_publishable', [REGCLASS], BOOL, false),
   constantFunction('pg_relation_filenode', [REGCLASS], OID, null),
   constantFunction('pg_tablespace_location', [OID], TEXT, ''),
   catalogFunction(
@@ -425,6 +424,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
 export const CATALOG_FUNCTIONS: readonly FunctionEntry[] = [
   ...DEFINITIONS,
   ...PARTITION_FUNCTIONS,
+  ...PUBLICATION_FUNCTIONS,
   ...ROUTINE_FUNCTIONS,
   ...IDENTITIES,
   ...COMMENTS,

@@ -22,6 +22,7 @@ import { PARTITION_SETS } from './partition-functions.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { setEntry } from '../function-entry.ts';
+import { PUBLICATION_SETS } from './publication-functions.ts';
 
 const KEYWORD_KINDS = {
   unreserved: ['U', 'unreserved'],
@@ -71,6 +72,7 @@ const ARRAYS: readonly (readonly [SqlType<ArrayValue>, SqlType])[] = [
 export const CATALOG_SETS: readonly SetEntry[] = [
   CATALOG_REFERENCES,
   ...PARTITION_SETS,
+  ...PUBLICATION_SETS,
   setEntry(
     'pg_get_keywords',
     [],

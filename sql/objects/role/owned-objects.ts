@@ -21,6 +21,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { withObject, withObjectOwner } from './owners.ts';
 import { requireRole } from '../../ddl/role-names.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
+import { checkPublicationOwner } from '../publication/publications.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -68,7 +69,8 @@ function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
     if (object === undefined || !isOwnable(object) || !isOwnedDirectly(object, from)) continue;
     const isCast = object.kind === 'routine' && object.word === 'cast';
     const isFree = isCast || object.kind === 'type' || asRelation(object) !== undefined;
-    if (!isSuperuser && !isFree) yield* editor.requireCreatePrivilege(object.schema, to.oid);
+    if (object.kind === 'publication') yield* checkPublicationOwner(editor, object, to.oid);
+    else if (!isSuperuser && !isFree) yield* editor.requireCreatePrivilege(object.schema, to.oid);
     yield* setOwner(editor, object, to.oid);
   }
   let roles = yield* editor.rolesInTxn();

@@ -12,6 +12,7 @@ import { objectsIn } from './kind.ts';
 import type { RenameSchema } from '../../parser/ast/ast-schema.ts';
 import { withSchemaName } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { renamePublishedSchema } from '../publication/publications.ts';
 
 /** Checks a new schema name. Throws 42P06 if it is taken, and 42939 if it has the reserved prefix `pg_`. */
 export function* requireFreeSchemaName(editor: SchemaEditor, name: string): Steps<void> {
@@ -42,6 +43,7 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
   const roles = yield* editor.rolesInTxn();
   const after = withSchemaName(roles, name, to);
   if (after !== roles) yield* editor.writeRoles(after);
+  yield* renamePublishedSchema(editor, name, { name: to, schemaOid: oid });
   // The schema may contain objects that other roles own.
   const mover = editor.asSuperuser();
   // Read each object again just before moving it, because an earlier move may have taken it along.

@@ -25,6 +25,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { checkAccessMethod, checkIndexParameters, checkTablespace } from './storage-parameters.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { requireNotListed } from '../publication/publications.ts';
 
 const STATISTICS_TARGET_MAX = 10_000;
 const STORAGES: ReadonlyMap<string, string> = new Map([
@@ -83,6 +84,7 @@ function* setLogged(editor: SchemaEditor, builder: TableBuilder, isLogged: boole
     const message = `cannot change logged status of table "${table.name}" because it is temporary`;
     throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
   }
+  if (!isLogged) yield* requireNotListed(editor, table);
   const ids = isLogged
     ? table.foreignKeys.map((key) => key.referencedTableId)
     : (yield* referencesTo(editor, table)).map(({ from }) => from.id);
@@ -112,12 +114,16 @@ function setReplicaIdentity(builder: TableBuilder, identity: ReplicaIdentity): v
     mark(builder, 'isReplicaIdentity', undefined);
     return;
   }
-  const { name, isUnique, timing, columns, where } = indexNamed(builder, identity.index);
+  const { name, isUnique, timing, columns, where, isBuilding } = indexNamed(
+    builder,
+    identity.index,
+  );
   const unfit = (what: string): string => `cannot use ${what} index "${name}" as replica identity`;
   if (timing !== undefined) throw notSupported(unfit('non-immediate'));
   if (!isUnique) throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, unfit('non-unique'));
   if (columns.some((key) => key.expression)) throw notSupported(unfit('expression'));
   if (where !== undefined) throw notSupported(unfit('partial'));
+  if (isBuilding === true) throw notSupported(unfit('invalid'));
   const nullable = builder.columns.find(
     ({ id, isNotNull }) => !isNotNull && columns.some(({ columnId }) => columnId === id),
   );

@@ -369,6 +369,7 @@ export interface Drop {
     | 'schema'
     | 'sequence'
     | 'collation'
+    | 'publication'
     | SearchObjectType
     | 'type'
     | 'domain'

@@ -6,6 +6,7 @@
 import type { BackupStatement } from './ast-backup.ts';
 import type { RowStatement, Truncate } from './ast-change.ts';
 import type { PolicyStatement } from './ast-policy.ts';
+import type { PublicationStatement } from './ast-publication.ts';
 import type { RoleStatement } from './ast-roles.ts';
 import type { AsOf, Expr, Identifier, QualifiedName, Query, TypeName } from './ast.ts';
 import type {
@@ -65,6 +66,7 @@ export type Statement =
   | TextSearchStatement
   | CreateType
   | PolicyStatement
+  | PublicationStatement
   | AlterIndexSplit
   | AlterRangeTransfer
   | AlterNode

@@ -20,6 +20,7 @@ import { derivedGrammar } from './schema/derived.ts';
 import { extensionGrammar } from './schema/extensions.ts';
 import { indexGrammar } from './schema/indexes.ts';
 import { policyGrammar } from './schema/policy.ts';
+import { publicationGrammar } from './schema/publication.ts';
 import { roleGrammar } from './schema/roles.ts';
 import { routineGrammar } from './schema/routine.ts';
 import { schemaGrammar } from './schema/schemas.ts';
@@ -46,6 +47,7 @@ export const STATEMENT_MODULES: readonly GrammarModule[] = [
   indexGrammar,
   maintenanceGrammar,
   policyGrammar,
+  publicationGrammar,
   queryGrammar,
   roleGrammar,
   routineGrammar,

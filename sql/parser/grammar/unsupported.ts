@@ -32,7 +32,7 @@ export function unsupportedGrammar($: Parser) {
     },
 
     /**
-     * Parses an unsupported object type after CREATE, ALTER or DROP, such as `PUBLICATION p ...`, and skips the rest of
+     * Parses an unsupported object type after CREATE, ALTER or DROP, such as `SERVER s ...`, and skips the rest of
      * the statement.
      */
     refusedObject: (verb: string, position: number): Unsupported => {
@@ -62,7 +62,6 @@ export function unsupportedGrammar($: Parser) {
         { ALT: () => valueOf($.CONSUME(K.conversion)) },
         { ALT: () => valueOf($.CONSUME(K.language)) },
         { ALT: () => valueOf($.CONSUME(K.operator)) },
-        { ALT: () => valueOf($.CONSUME(K.publication)) },
         { ALT: () => valueOf($.CONSUME(K.rule)) },
         { ALT: () => valueOf($.CONSUME(K.server)) },
         { ALT: () => valueOf($.CONSUME(K.subscription)) },
@@ -92,7 +91,6 @@ export function unsupportedGrammar($: Parser) {
 
 /** Object types that cannot exist in Quorate, so DROP ... IF EXISTS has nothing to do. */
 const NONEXISTENT_OBJECT_TYPES: ReadonlySet<string> = new Set([
-  'publication',
   'rule',
   'server',
   'subscription',

@@ -61,6 +61,7 @@ import { PartitionLookups } from './partition-lookups.ts';
 import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import { columnGroupText, columnGroupWith } from '../deparse/statistics-texts.ts';
 import { OperatorNames } from './operator-names.ts';
+import { PublicationLookups } from './publication-lookups.ts';
 
 /** Matches the schema part of a qualified name, quoted or not. */
 const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(][^\s.(]*))\s*\./u;
@@ -78,6 +79,7 @@ export class CatalogObjectNames implements CatalogLookups {
   readonly privileges: PrivilegeLookups;
   readonly search: SearchNames;
   readonly partitions: PartitionLookups;
+  readonly publications: PublicationLookups;
   readonly routines: RoutineLookups;
   readonly #operators: OperatorNames;
   readonly #user: CallingUser;
@@ -95,6 +97,7 @@ export class CatalogObjectNames implements CatalogLookups {
     this.#schema = schema;
     this.#user = user;
     this.partitions = new PartitionLookups(schema, (oid) => this.nameOf(REGCOLLATION.oid, oid));
+    this.publications = new PublicationLookups(schema);
     this.privileges = new PrivilegeLookups(today, user, (...name) => this.oidOf(...name));
     this.#path = searchPath.includes('pg_catalog') ? searchPath : ['pg_catalog', ...searchPath];
     this.search = new SearchNames(schema, this.#path);

@@ -44,7 +44,7 @@ export function depends(
 }
 
 /** Yields the rows of a descriptor's edges. */
-function* declaredRows(holder: Descriptor, schema: SchemaSnapshot): Iterable<SystemRow> {
+export function* declaredRows(holder: Descriptor, schema: SchemaSnapshot): Iterable<SystemRow> {
   const shown = (address: Address): CatalogAddress => {
     const found = address.id === holder.id ? holder : schema.descriptor(address.id);
     return kindAt(schema.kinds, address, found).catalogAddress(address, found);
@@ -140,7 +140,7 @@ export function* routineDependencyRows(
 /** Yields the rows of the kinds that need nothing but their edges and their schema, such as collations. */
 export function* otherDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const object of schema.nonRelations.descriptors) {
-    if (!isOwnable(object) || object.kind === 'type' || object.kind === 'routine') continue;
+    if (!isOwnable(object) || ['type', 'routine', 'publication'].includes(object.kind)) continue;
     yield depends([classOf(object), object.id], [CLASS.schema, schema.schemaOid(object.schema)]);
     yield* declaredRows(object, schema);
   }

@@ -66,6 +66,8 @@ import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../errors/sql-error.ts';
+import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
+import { withRefusals } from './refused-changes.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -90,6 +92,11 @@ export function tableOf(change: Change): TableDescriptor {
 }
 
 export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
+  const named = tableChangeOf(change);
+  return withRefusals(buildWrites(builder, change, named), named, change.kind === 'insert');
+}
+
+function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): ChangeNode {
   const table = tableOf(change);
   const tree = treeOfChange(change);
   const ofViews = viewChecks(builder, change);
@@ -98,7 +105,6 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
   const { isLinked, write, ...parts } = partsOf(builder, change, rules);
   // A row program may run at a leader, which does not know the transaction's fencing tokens.
   const node = fencedBy(table) === undefined ? parts : { ...parts, point: undefined };
-  const named = tableChangeOf(change);
   const runWith = (writerOf: WriterIn): ChangeNode['run'] => {
     const change = { named, writerOf, write };
     return (frame) => withReferences(change, frame);
@@ -112,6 +118,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
     const family = {
       tree,
       isOnlyInserting,
+      isUpserting: change.kind === 'insert' && !isOnlyInserting,
       checksOf: builder.checksOf,
       viewChecks: ofViews,
       shapes,

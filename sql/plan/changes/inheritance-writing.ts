@@ -16,6 +16,7 @@ import type { TableCheck } from './change-writing.ts';
 import { compiledChecks, writerFor } from './change-writing.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
+import { checkNotRefused } from '../../exec/tables/refused-writes.ts';
 
 /** Returns the inheritance tree that the change targets, or undefined if it targets a single table. */
 export function treeOfChange(change: Change): Member | undefined {
@@ -25,13 +26,15 @@ export function treeOfChange(change: Change): Member | undefined {
 export interface InheritanceChange {
   readonly tree: Member;
   readonly isOnlyInserting: boolean;
+  /** True for ON CONFLICT DO UPDATE. */
+  readonly isUpserting: boolean;
   readonly checksOf: PlanBuilder['checksOf'];
   readonly viewChecks: readonly TableCheck[];
   readonly shapes: RowShapes;
 }
 
 export function createInheritanceWriter(
-  { tree, isOnlyInserting, checksOf, viewChecks, shapes }: InheritanceChange,
+  { tree, isOnlyInserting, isUpserting, checksOf, viewChecks, shapes }: InheritanceChange,
   frame: Frame,
   references: ReferentialWork,
   scope: ChangeScope,
@@ -47,6 +50,7 @@ export function createInheritanceWriter(
     newRowId: () => execution.kv.uniqueInt(),
     count: (tableId, rows) => execution.related.countChanges(tableId, rows),
     *writerOf(table): Steps<TableWriter> {
+      if (isUpserting) yield* checkNotRefused(txnOf(frame), table, 'update');
       const isLinked = isOnlyInserting ? checksNewRows(table) : checksKeys(table);
       const isWatched = isLinked || scope.watches(table);
       const watcher = isWatched ? yield* references.watcherOf(scope, table) : undefined;

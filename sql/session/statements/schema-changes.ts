@@ -15,6 +15,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { completeIndex } from './index-completion.ts';
 import { makeEditor } from './session-editor.ts';
+import { updateWriteRefusals } from '../../objects/publication/write-refusals.ts';
 
 interface SchemaChange {
   readonly tag: string;
@@ -63,6 +64,7 @@ export function* runSchemaChange(
     if (!block.isReadOnly) yield* rebuildGraphIfStale(editor);
     yield* ctx.routines.around([], apply(editor));
     yield* propagateToChildren(editor);
+    yield* updateWriteRefusals(editor);
     for (const notice of notices) ctx.notice(mode.sink, notice);
   };
   yield* restarting(ctx, attempt);

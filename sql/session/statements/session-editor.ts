@@ -82,6 +82,7 @@ export function makeEditor(
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds,
     unsettled: new Map(),
+    republished: new Map(),
     buildLater,
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),

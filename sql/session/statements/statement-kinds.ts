@@ -99,6 +99,7 @@ import {
   showClusterStatus,
   showRangesByTable,
 } from './status-statements.ts';
+import { alterPublication, createPublication } from '../../objects/publication/publications.ts';
 
 type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;
@@ -368,6 +369,8 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'create policy': ddl(changePolicies),
   'alter policy': ddl(changePolicies),
   'drop policy': ddl(changePolicies),
+  'create publication': ddl(createPublication),
+  'alter publication': ddl(alterPublication),
   'create statistics': ddl(createStatistics),
   'alter statistics': ddl(alterStatistics),
 

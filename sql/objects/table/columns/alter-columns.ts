@@ -137,6 +137,11 @@ export function setNotNull(alteration: Alteration, action: Action<'set not null'
       `column "${column.name}" is in a primary key`,
     );
   }
+  const identity = builder.indexes.find((index) => index.isReplicaIdentity);
+  if (!action.notNull && identity?.columns.some((key) => key.columnId === column.id) === true) {
+    const message = `column "${column.name}" is in index used as replica identity`;
+    throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
+  }
   builder.replaceColumn({ ...column, isNotNull: action.notNull });
   if (action.notNull) {
     alteration.verify.push(() => editor.ports.rows.verifyNotNull(builder.finish(), column));
@@ -202,6 +207,7 @@ const TYPE_CHANGE_BLOCKERS: Partial<Record<Address['kind'], string>> = {
   trigger: 'in a trigger definition',
   routine: 'by a function or procedure',
   rule: 'by a view or rule',
+  'published table': 'by a publication WHERE clause',
   default: 'by a generated column',
 };
 

@@ -228,6 +228,7 @@ function editorOf(
     isChanging: () => false,
     currentSetting: none,
     unsettled: new Map(),
+    republished: new Map(),
     objectIds: new ObjectIds(kv),
     rows: {
       fillIndex: none,
@@ -252,6 +253,7 @@ function editorOf(
       valueCheck: none,
       view: none,
       policyCondition: none,
+      rowFilter: none,
       standardBody: none,
       triggerCondition: none,
       indexExpression: none,

@@ -1,0 +1,123 @@
+/**
+ * Checks the WHERE clause of a published table, and converts it to its stored form. The decoder evaluates a row filter
+ * without a session or a catalog, so the filter may use only the row, constants and immutable built-in objects.
+ */
+import type { Scalar } from '../algebra/scalar.ts';
+import { isImmutable, rewriteScalar, someScalar } from '../algebra/walk.ts';
+import type { BindContext } from '../binder/bind-context.ts';
+import { bindTarget } from '../binder/queries/from.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
+import { Scope } from '../binder/scope.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import { ROW_REVISION, SYSTEM_COLUMNS } from '../catalog/catalog-names.ts';
+import type { TableDescriptor, ViewUse } from '../catalog/descriptors.ts';
+import { columnsByName } from '../catalog/descriptors.ts';
+import { parseKeyName } from '../catalog/namespaces.ts';
+import type { RowFilter } from '../catalog/publications.ts';
+import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { namesIn, textInIndex } from '../catalog/tables/index-parts.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { bindRow, contextIn } from '../compile/row-expressions.ts';
+import type { SqlError } from '../errors/sql-error.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { Expr } from '../parser/ast/ast.ts';
+import { columnRefs } from '../parser/ast/column-names.ts';
+import { hasQuery } from '../parser/ast/nodes.ts';
+import { containsObjectNames } from '../types/sql-type.ts';
+import { decodeText, encodeText } from '../types/text-format.ts';
+import { namedPart, userTypeName } from '../types/user-types.ts';
+import { mapChildren } from './renamed-types.ts';
+
+interface Statement {
+  readonly text: string;
+  readonly names: CatalogNames;
+  readonly evalContext: EvalContext;
+}
+
+export function storedRowFilter(
+  expr: Expr,
+  given: TableDescriptor,
+  { text, names, evalContext }: Statement,
+): RowFilter {
+  const table = { ...given, family: undefined };
+  const notes = new QueryNotes();
+  const ctx = contextIn(text, names, notes);
+  const refused = (detail: string, position = expr.position): SqlError =>
+    ctx.refused('invalid publication WHERE expression', position).with({ detail });
+  const visible = columnsByName(table);
+  const isColumn = (name: string | undefined): boolean => visible.some((c) => c.name === name);
+  if (hasQuery(expr)) {
+    throw refused(
+      'Only columns, constants, built-in operators, built-in data types, built-in collations, and immutable built-in functions are allowed.',
+    );
+  }
+  for (const { parts, position } of columnRefs(expr)) {
+    const name = parts.at(-1) ?? '';
+    if (!isColumn(name) && (SYSTEM_COLUMNS.has(name) || name === ROW_REVISION))
+      throw refused('System columns are not allowed.', position);
+  }
+  const { tables, columns } = bindTarget(ctx, table);
+  const binder = new ExpressionBinder(ctx, new Scope({ tables, columns }).in('WHERE'));
+  const problem = userObjectIn(binder.condition(expr, 'PUBLICATION WHERE'), notes.uses(), names);
+  if (problem !== undefined) throw refused(problem);
+
+  const fixed = withFixedLiterals(expr, ctx, evalContext);
+  if (!isImmutable(withoutLiteralCasts(bindRow(table, fixed, text, 'WHERE').scalar)))
+    throw refused(MUTABLE);
+  const sql = textInIndex(fixed);
+  const named = visible.filter(({ name }) => namesIn(sql).includes(name));
+  return { sql, columns: named.map(({ id, name }) => ({ id, name })) };
+}
+
+const MUTABLE = 'User-defined or built-in mutable functions are not allowed.';
+
+/** Returns the error detail for a user-defined object that the filter needs, if there is one. */
+function userObjectIn(
+  scalar: Scalar,
+  uses: readonly ViewUse[],
+  names: CatalogNames,
+): string | undefined {
+  const namespaces = new Set(uses.map(({ name }) => parseKeyName(name).namespace));
+  const used = uses.map(({ relationId }) => names.byId(relationId));
+  if (used.some((each) => each?.kind === 'routine' && each.word === 'operator'))
+    return 'User-defined operators are not allowed.';
+  if (namespaces.has('routine')) return MUTABLE;
+  const hasUserType = ({ type }: Scalar): boolean => userTypeName(namedPart(type)) !== undefined;
+  if (namespaces.has('type') || someScalar(scalar, hasUserType))
+    return 'User-defined types are not allowed.';
+  const hasUserCollation = ({ type }: Scalar): boolean =>
+    (type.collation?.oid ?? 0) >= FIRST_OBJECT_ID;
+  if (namespaces.has('collation') || someScalar(scalar, hasUserCollation))
+    return 'User-defined collations are not allowed.';
+  return namespaces.has('text search configuration')
+    ? 'User-defined text search configurations are not allowed.'
+    : undefined;
+}
+
+/**
+ * Replaces the literals whose values depend on the session, such as `'today'` or a timestamp without a time zone, with
+ * text that means the same value everywhere.
+ */
+function withFixedLiterals(expr: Expr, ctx: BindContext, evalContext: EvalContext): Expr {
+  const types = new Map(ctx.sessionLiterals?.map(({ position, type }) => [position, type]));
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const part = node as Expr;
+    if (part.kind !== 'string') return mapChildren(node, change);
+    const type = types.get(part.position);
+    if (type === undefined || containsObjectNames(type)) return part;
+    const value = decodeText(type, part.value, evalContext);
+    return { ...part, value: encodeText(type, value, FOLD_CONTEXT) };
+  };
+  return change(expr) as Expr;
+}
+
+/** Removes the casts of fixed literals, which count as mutable only because their text could depend on the session. */
+function withoutLiteralCasts(scalar: Scalar): Scalar {
+  return rewriteScalar(scalar, (part) => {
+    if (part.kind !== 'cast' || containsObjectNames(part.type)) return undefined;
+    const { operand } = part;
+    return operand.kind === 'constant' && operand.type.name === 'unknown' ? operand : undefined;
+  });
+}
