@@ -272,13 +272,18 @@ export class FeedReader implements KvFeed {
         if (link.pull !== pull) return;
         link.answer = answer ?? NO_ANSWER;
         link.answeredMs = this.#ports.env.clock.monotonicMs();
-        const isEager = answer?.hasMore === true || isPrompt;
-        if (answer === undefined) link.pauseMs = SEARCH_MS;
-        else link.pauseMs = isEager ? 0 : answer.isRecovering === true ? SEARCH_MS : POLL_MS;
+        link.pauseMs = this.#pauseAfter(answer);
         this.#wake?.();
       },
       (error: unknown) => this.#fail(error as Error),
     );
+  }
+
+  #pauseAfter(answer: FeedAnswer | undefined): number {
+    if (answer === undefined) return SEARCH_MS;
+    if (answer.hasMore) return 0;
+    if (this.#options.isPrompt === true) return this.#options.paceMs ?? 0;
+    return answer.isRecovering === true ? SEARCH_MS : POLL_MS;
   }
 
   async #recordAnswers(): Promise<void> {

@@ -58,7 +58,7 @@ export function isReg(type: SqlType): boolean {
   return name === 'reg' || fields.some((field) => isReg(field.type)) || variants.some(isReg);
 }
 
-export function withNames(type: SqlType, value: Datum, names: ObjectNames): Datum {
+export function withNames(type: SqlType, value: Datum, names: Pick<ObjectNames, 'nameOf'>): Datum {
   if (value === null || value instanceof NamedOid || !isReg(type)) return value;
   const { element, fields } = type;
   if (element !== undefined)

@@ -10,13 +10,7 @@
  * The feed checks no privileges, and does not expand a partitioned table into its partitions.
  */
 import { must } from '../../src/base/assert.ts';
-import {
-  isTablePrefix,
-  TABLES_SPAN,
-  tableIdOf,
-  tablePrefix,
-  tableSpan,
-} from '../../src/base/kv/keyspace.ts';
+import { isTablePrefix, TABLES_SPAN, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
@@ -28,8 +22,8 @@ import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.t
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { codecOf } from '../exec/tables/table-codec.ts';
-import type { Row } from '../types/datum.ts';
+import { readNoLaterThan } from './feed-snapshots.ts';
+import { decodeChange, isRowChange, truncateOf, type RowChange } from './row-change.ts';
 import { RowOrder } from './row-order.ts';
 import { TableHistory } from './table-history.ts';
 import { UniqueSwaps } from './unique-swaps.ts';
@@ -50,20 +44,10 @@ export interface RowFeedOptions extends Pick<
   readonly followsFences?: boolean;
 }
 
-export interface RowChange {
-  readonly kind: 'truncate' | 'delete' | 'update' | 'insert';
-  /** The commit timestamp. */
-  readonly ts: Timestamp;
-  /** The table as of the commit, and the new row of an update or insert, with a value for each of its columns. */
-  readonly table: TableDescriptor;
-  readonly row: Row | undefined;
-  /** The table just before the commit, and the old row of an update or delete, with a value for each of its columns. */
-  readonly oldTable: TableDescriptor;
-  readonly old: Row | undefined;
-}
-
 export interface RowBatch {
-  /** In the order of `row-order.ts`. Changes above `resolved` belong to a transaction that continues in the next batch. */
+  /**
+   * In the order of `row-order.ts`. Changes above `resolved` belong to a transaction that continues in the next batch.
+   */
   readonly changes: readonly RowChange[];
   /** Every commit at or below this timestamp is complete with this batch. A new feed can start from here. */
   readonly resolved: Timestamp;
@@ -94,13 +78,21 @@ export class RowFeed {
     const ids = [...new Set(options.tableIds)].sort((a, b) => a - b);
     const catalog = new DatabaseKeys(database);
     const keys = ids.map((id) => catalog.descriptor(id));
-    const { ts, values } = await readNoLaterThan(kv, keys, options);
+    const read = (
+      at: Timestamp,
+      some: readonly Key[],
+    ): Promise<{ ts: Timestamp; values: readonly (Uint8Array | undefined)[] }> =>
+      readNoLaterThan(kv, at, signal, async (txn, ts) => ({
+        ts,
+        values: await txn.getMany(some, undefined),
+      }));
+    const { ts, values } = await read(options.after, keys);
     const tables = new Map(ids.map((id, i) => [id, new TableHistory(requireTable(id, values[i]))]));
     const spans = [...(followsFences ? [] : keys.map(pointSpan)), ...ids.map(tableSpan)];
     const wanted = { wantsOld: true, wantsFences: followsFences };
     const source = kv.feed({ spans, after: ts, ...wanted, isPrompt, purpose, signal });
     const readDescriptor: DescriptorReader = async (id, at) =>
-      (await readNoLaterThan(kv, [catalog.descriptor(id)], { after: at, signal })).values[0];
+      (await read(at, [catalog.descriptor(id)])).values[0];
     return new RowFeed(source, tables, readDescriptor, options);
   }
 
@@ -174,62 +166,22 @@ export class RowFeed {
     const after = value && requireTable(id, value);
     history.add(ts, after);
     if (after !== undefined && after.primary.id !== before?.primary.id && ts > this.#resolved) {
-      rows.push({ key: tablePrefix(id), ts, value: undefined, old: undefined });
+      rows.push(truncateOf(id, ts));
     }
   }
 
   #receiveRow(change: FeedChange, rows: FeedChange[]): void {
-    // The transaction inserted the row and deleted it again.
-    if (change.value === undefined && change.old === undefined) return;
     const table = this.#historyOf(change.key).after(change.ts);
-    if (table !== undefined && change.key.startsWith(codecOf(table).prefix)) {
-      this.#swaps.add(table, change, rows);
-    }
+    if (table !== undefined && isRowChange(table, change)) this.#swaps.add(table, change, rows);
   }
 
-  #decode({ key, ts, value, old }: FeedChange): RowChange {
-    const history = this.#historyOf(key);
-    const table = must(history.after(ts));
-    const oldTable = must(history.before(ts));
-    return {
-      kind: value === undefined ? (old ? 'delete' : 'truncate') : old ? 'update' : 'insert',
-      ts,
-      table,
-      row: value && codecOf(table).readRow({ key, value }),
-      oldTable,
-      old: old && codecOf(oldTable).readRow({ key, value: old }),
-    };
+  #decode(change: FeedChange): RowChange {
+    const history = this.#historyOf(change.key);
+    return decodeChange(change, must(history.after(change.ts)), must(history.before(change.ts)));
   }
 
   #historyOf(key: Key): TableHistory {
     return must(this.#tables.get(must(tableIdOf(key))));
-  }
-}
-
-/**
- * Reads the keys at `after`. If that is ahead of this node's clock, which a client's timestamp must not forward, it
- * reads them at a current snapshot. The feed then starts there, and skips the rows up to `after`.
- */
-async function readNoLaterThan(
-  kv: FeedSource,
-  keys: readonly Key[],
-  { after, signal }: Pick<RowFeedOptions, 'after' | 'signal'>,
-): Promise<{ ts: Timestamp; values: readonly (Uint8Array | undefined)[] }> {
-  const ts = after <= kv.now() ? after : minTimestamp(after, await currentSnapshot(kv, signal));
-  const txn = kv.begin({ txnMaxBytes: 1, signal, asOf: ts });
-  try {
-    return { ts, values: await txn.getMany(keys, undefined) };
-  } finally {
-    txn.rollback();
-  }
-}
-
-async function currentSnapshot(kv: FeedSource, signal: AbortSignal): Promise<Timestamp> {
-  const txn = kv.begin({ txnMaxBytes: 1, signal });
-  try {
-    return await txn.takeSnapshot();
-  } finally {
-    txn.rollback();
   }
 }
 

@@ -23,6 +23,10 @@ export function addMs(ts: Timestamp, ms: number): Timestamp {
   return (ts + ms * TICKS_PER_MS) as Timestamp;
 }
 
+export function justBefore(ts: Timestamp): Timestamp {
+  return (ts - 1) as Timestamp;
+}
+
 export function minTimestamp(a: Timestamp, b: Timestamp): Timestamp {
   return a <= b ? a : b;
 }

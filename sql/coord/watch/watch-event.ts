@@ -7,7 +7,7 @@ import type { KeyedChange } from '../../../src/base/kv/shared-feed/change-source
 import { KEY_MIN, type Key } from '../../../src/base/span.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
-import type { RowChange } from '../../feed/row-feed.ts';
+import type { RowChange } from '../../feed/row-change.ts';
 import { encodeKeyPiece } from '../../rowcodec/row-key.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';

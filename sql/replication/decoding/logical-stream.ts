@@ -1,11 +1,257 @@
 /**
- * The decoder of a replication slot. Its implementation follows in the next commit, with this interface:
+ * The decoder of a replication slot: it turns the commits of a database into the messages of an output plugin.
  *
- *   static open(ports: LogicalStreamPorts, options: LogicalStreamOptions): Promise<LogicalStream>
- *     throws SqlError for bad plugin options or a missing publication, and KvError (too_old, cancelled)
- *   next(): Promise<OutputBatch>     waits for messages or a higher resolved timestamp (at least about once a second)
- *   resolveSoon(ts: Timestamp): void reaches a published timestamp within a few round trips
- *   readonly isBinary: boolean       true for pgoutput
- *   close(): void                    must also be called after an error
+ * The messages of a transaction depend only on its commit, the catalog as of that commit, and the consumer's options.
+ * A stream that resumes at any node therefore repeats the same bytes (SLOT-1). The only exception is that each stream
+ * describes a table before its first change. Transactions without a change to send are left out.
  */
-export {};
+import { must } from '../../../src/base/assert.ts';
+import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
+import { lazy } from '../../../src/base/lazy.ts';
+import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { keyAfter } from '../../../src/base/span.ts';
+import { justBefore, TS_MAX, type Timestamp } from '../../../src/base/timestamp.ts';
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { decodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
+import { DatabaseFeed, readDescriptors } from '../../feed/database-feed.ts';
+import type { Descriptors, TableSelector } from '../../feed/followed-tables.ts';
+import type { RowChange } from '../../feed/row-change.ts';
+import { rowOffset } from '../lsn.ts';
+import { Pgoutput } from './pgoutput.ts';
+import { Output, type Plugin, type PluginHost } from './plugin.ts';
+import { withFullIdentity, type RelationChange } from './relation.ts';
+import type {
+  LogicalStreamOptions,
+  LogicalStreamPorts,
+  OutputBatch,
+  PluginName,
+} from './stream-api.ts';
+import { isKeyChange, TableRoute } from './table-route.ts';
+import { TestDecoding } from './test-decoding.ts';
+import { ValuePrinter } from './value-printer.ts';
+import { wal2json } from './wal2json/plugin.ts';
+
+/** A route is compiled at its table's first change. A conflict between publications is also reported only then. */
+type LazyRoute = () => TableRoute;
+
+const PLUGINS: Readonly<Record<PluginName, (host: PluginHost) => Plugin>> = {
+  pgoutput: (host) => new Pgoutput(host),
+  test_decoding: (host) => new TestDecoding(host),
+  wal2json,
+};
+
+/** A busy stream pulls from each node at this interval. It trades lag for the cost of messages and heartbeats. */
+const PACE_MS = 12;
+
+export class LogicalStream {
+  readonly isBinary: boolean;
+  readonly #ports: LogicalStreamPorts;
+  readonly #options: LogicalStreamOptions;
+  readonly #out = new Output();
+  readonly #plugin: Plugin;
+  readonly #batches = this.#run();
+  #feed: DatabaseFeed<LazyRoute> | undefined;
+  /** The transaction that the plugin has begun, and the number of its changes so far. */
+  #openTs: Timestamp | undefined;
+  #changeCount = 0;
+  /** The truncates of the current transaction. Foreign keys require them to be sent in one message. */
+  #truncates: RowChange[] = [];
+
+  /** Throws a `SqlError` for bad options or a missing publication. This call and `next` can also throw `KvError`. */
+  static async open(
+    ports: LogicalStreamPorts,
+    options: LogicalStreamOptions,
+  ): Promise<LogicalStream> {
+    const stream = new LogicalStream(ports, options);
+    await stream.#start();
+    return stream;
+  }
+
+  private constructor(ports: LogicalStreamPorts, options: LogicalStreamOptions) {
+    this.isBinary = options.plugin === 'pgoutput';
+    this.#ports = ports;
+    this.#options = options;
+    const descriptors = (): Descriptors => must(this.#feed).descriptors;
+    this.#plugin = PLUGINS[options.plugin]({
+      out: this.#out,
+      printer: new ValuePrinter(options.format, options.encoding, descriptors),
+      options: options.options,
+      warn: (message) => options.onWarning?.(message),
+    });
+  }
+
+  /** Waits for messages or a higher resolved timestamp, which comes about once a second. Calls must not overlap. */
+  async next(): Promise<OutputBatch> {
+    return must((await this.#batches.next()).value);
+  }
+
+  /** Reaches a published timestamp within a few round trips. */
+  resolveSoon(ts: Timestamp): void {
+    this.#feed?.resolveSoon(ts);
+  }
+
+  /** Frees the stream's memory and scratch files. It must also be called after an error or a cancellation. */
+  close(): void {
+    this.#feed?.close();
+  }
+
+  async #start(): Promise<void> {
+    const { kv, env, scratch } = this.#ports;
+    const { database, after, purpose, signal } = this.#options;
+    const selector: TableSelector<LazyRoute> = (descriptors) => {
+      const select = this.#plugin.select(descriptors);
+      return (table) => routeOf(table, select);
+    };
+    const options = { database, after, selector, paceMs: PACE_MS, purpose, signal };
+    this.#feed = await DatabaseFeed.open({ kv, scheduler: env.scheduler, scratch }, options);
+    // A publication that is created after the stream's start counts from its own commit.
+    if (this.#missingPublications(this.#feed.descriptors.values()).length === 0) return;
+    const { rows } = await readDescriptors(kv, options, TS_MAX);
+    const current = rows.map(({ value }) => decodeDescriptor(value));
+    const [missing] = this.#missingPublications([...current, ...this.#feed.descriptors.values()]);
+    if (missing === undefined) return;
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `publication "${missing}" does not exist`, {
+      hint: "Create it with CREATE PUBLICATION, in the slot's database.",
+    });
+  }
+
+  #missingPublications(descriptors: Iterable<Descriptor>): string[] {
+    const missing = new Set(this.#plugin.publicationNames);
+    for (const each of descriptors) if (each.kind === 'publication') missing.delete(each.name);
+    return [...missing];
+  }
+
+  async *#run(): AsyncGenerator<OutputBatch, never> {
+    const feed = must(this.#feed);
+    let known = feed.catalogTs;
+    let missing = this.#missingPublications(feed.descriptors.values());
+    for (;;) {
+      const { changes, resolved } = await feed.next();
+      if (feed.catalogTs !== known) [known, missing] = [feed.catalogTs, this.#warnOfDrops(missing)];
+      for (const change of changes) {
+        const { kind, ts, table } = change;
+        const truncatesTs = this.#truncates[0]?.ts;
+        if (truncatesTs !== undefined && (kind !== 'truncate' || ts !== truncatesTs))
+          yield* this.#sendTruncates();
+        if (this.#openTs !== ts) this.#commit();
+        if (kind === 'truncate') this.#truncates.push(change);
+        else this.#send(ts, feed.routeOf(table.id)().changeOf(kind, change));
+        if (this.#isFull()) yield this.#out.take(justBefore(ts));
+      }
+      if ((this.#truncates[0]?.ts ?? TS_MAX) <= resolved) yield* this.#sendTruncates();
+      if ((this.#openTs ?? TS_MAX) <= resolved) this.#commit();
+      else if (isBroken('SLOT-1')) this.#changeCount = 0;
+      yield this.#out.take(resolved);
+    }
+  }
+
+  /** Warns about the publications that have disappeared, and returns all that are missing now. */
+  #warnOfDrops(wereMissing: readonly string[]): string[] {
+    const missing = this.#missingPublications(must(this.#feed).descriptors.values());
+    for (const name of missing.filter((each) => !wereMissing.includes(each)))
+      this.#options.onWarning?.(`publication "${name}" was dropped or renamed, and is skipped`);
+    return missing;
+  }
+
+  #isFull(): boolean {
+    return this.#out.writer.length >= bulkSizes.feedBatchBytes;
+  }
+
+  #send(ts: Timestamp, change: RelationChange | undefined): void {
+    if (change !== undefined) this.#plugin.change(ts, this.#nextOffset(ts), change);
+  }
+
+  /** Begins the transaction if this is its first change. */
+  #nextOffset(ts: Timestamp): number {
+    if (this.#openTs === undefined) {
+      this.#plugin.begin(ts);
+      this.#openTs = ts;
+      this.#changeCount = 0;
+    }
+    return rowOffset(this.#changeCount++);
+  }
+
+  #commit(): void {
+    if (this.#openTs !== undefined) this.#plugin.commit(this.#openTs);
+    this.#openTs = undefined;
+  }
+
+  /**
+   * A change of the primary key appears as a truncate and an insert for each row. If the consumer does not get that
+   * truncate, or a foreign key would make it fail, the old rows are deleted one by one instead.
+   */
+  async *#sendTruncates(): AsyncGenerator<OutputBatch, void> {
+    const all = this.#truncates.splice(0).map((change) => {
+      const route = must(this.#feed).routeOf(change.table.id)();
+      return { change, route, as: route.publishing.as };
+    });
+    const sent = all.filter(
+      ({ change, route, as }) =>
+        as === change.table &&
+        route.publishing.operations.has('truncate') &&
+        !(isKeyChange(change) && isReferenced(as)),
+    );
+    const { ts } = must(all[0]).change;
+    const relations = sent.map(({ route }) => route.relation);
+    if (relations.length > 0) this.#plugin.truncate(ts, this.#nextOffset(ts), relations);
+    const truncated = new Set(sent.map(({ as }) => as));
+    for (const { change, route, as } of all) {
+      if (truncated.has(as) || !isKeyChange(change) || isPartitioned(change.table)) continue;
+      if (route.publishing.operations.has('delete')) yield* this.#deleteOldRows(change, route);
+    }
+  }
+
+  /** The old key may not be the subscriber's key any more, so the deletes carry whole rows. */
+  async *#deleteOldRows(truncate: RowChange, route: TableRoute): AsyncGenerator<OutputBatch, void> {
+    const { ts, oldTable } = truncate;
+    const { span, readRow, fence } = codecOf(oldTable);
+    const { signal } = this.#options;
+    for (let { start } = span; ;) {
+      // No transaction stays open while the consumer is stalled.
+      const txn = this.#ports.kv.begin({ txnMaxBytes: 1, signal, asOf: justBefore(ts) });
+      const cursor = txn.scan({ start, end: span.end }, fence);
+      const rows = await Promise.resolve(cursor.next()).finally(() => {
+        cursor.close();
+        txn.rollback();
+      });
+      if (rows === undefined) return;
+      for (const row of rows) {
+        const change = route.changeOf('delete', { ...truncate, old: readRow(row) });
+        if (change === undefined) continue;
+        const [relation, oldRelation] = [change.relation, change.oldRelation];
+        this.#send(ts, {
+          ...change,
+          relation: withFullIdentity(relation),
+          oldRelation: withFullIdentity(oldRelation),
+        });
+        if (this.#isFull()) yield this.#out.take(justBefore(ts));
+      }
+      start = keyAfter(must(rows.at(-1)).key);
+    }
+  }
+}
+
+function routeOf(
+  table: TableDescriptor,
+  select: ReturnType<Plugin['select']>,
+): LazyRoute | undefined {
+  try {
+    const publishing = select(table);
+    return publishing && lazy(() => new TableRoute(table, publishing));
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return () => {
+      throw error;
+    };
+  }
+}
+
+/** Whether another table has a foreign key to this one, or to a partitioned table above it. */
+function isReferenced({ id, referencedBy = [], family }: TableDescriptor): boolean {
+  const inherited = family?.places?.flatMap(({ referrers = [] }) => referrers) ?? [];
+  return [...referencedBy, ...inherited].some(({ tableId }) => tableId !== id);
+}

@@ -1,6 +1,6 @@
 /** The interface between a replication slot and the decoder, `LogicalStream`. */
-import type { Env } from '../../../src/base/env/env.ts';
 import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { SteadyFeedPorts } from '../../../src/base/kv/steady-feed.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { FormatContext } from '../../types/format-context.ts';
@@ -15,7 +15,7 @@ export type PluginOptions = readonly (readonly [name: string, value: string | un
 
 export interface LogicalStreamPorts {
   readonly kv: Pick<KvClient, 'advanceClock' | 'begin' | 'feed' | 'now'>;
-  readonly env: Pick<Env, 'clock' | 'scheduler'>;
+  readonly env: Pick<SteadyFeedPorts, 'scheduler'>;
   readonly scratch: ScratchFiles | undefined;
 }
 

@@ -131,6 +131,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['table-changes', 0.2],
   ['coord', 0],
   ['etcd', 0],
+  ['slots', 0],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;

@@ -25,6 +25,11 @@ export interface FeedOptions {
    * is about a second behind, and adds almost no messages.
    */
   readonly isPrompt?: boolean;
+  /**
+   * The least time between two answers of a node to a prompt feed, unless it has a backlog. It adds up to twice that
+   * lag.
+   */
+  readonly paceMs?: number | undefined;
   /** What the feed is for, such as `backup`. Only feeds with a purpose are shown to operators. */
   readonly purpose?: string | undefined;
   /** Closes the feed. A pending `next` then throws `cancelled`. */

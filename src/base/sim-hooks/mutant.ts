@@ -26,6 +26,7 @@ export const RULES = [
   'FEED-7',
   'FEED-8',
   'LEASE-1',
+  'SLOT-1',
   'LEASE-2',
   'LEASE-3',
   'LEASE-4',

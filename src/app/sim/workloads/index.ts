@@ -20,6 +20,7 @@ import { schema } from './schema.ts';
 import { skew } from './skew.ts';
 import { pipelining } from './pipelining.ts';
 import { deferredUpdates } from './deferred-updates.ts';
+import { slots } from './slots.ts';
 import { tableChanges } from './table-changes.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
@@ -46,4 +47,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   'table-changes': () => tableChanges,
   coord,
   etcd,
+  slots,
 };

@@ -1,6 +1,7 @@
 /** Checks the row feed on the local key-value store: net changes, their order, and schema changes. */
 import { describe, expect, it } from 'vitest';
-import { RowFeed, type RowChange } from '../../../../sql/feed/row-feed.ts';
+import type { RowChange } from '../../../../sql/feed/row-change.ts';
+import { RowFeed } from '../../../../sql/feed/row-feed.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { withBulkSizes } from '../../../../src/app/sim/small-bulk.ts';

@@ -1,0 +1,274 @@
+/**
+ * The row changes of a changing set of tables in one database, with the guarantees and the order of `row-feed.ts`.
+ *
+ * It follows all descriptors of the database in the same key-value feed as the rows. A commit that changes descriptors
+ * is applied only when everything before it has been delivered, so each batch is decoded by the catalog as of its
+ * commits (FEED-7). If that commit adds a table or gives one a new primary index, the key-value feed is opened again
+ * just before it, with the new spans.
+ */
+import { must } from '../../src/base/assert.ts';
+import { TABLES_SPAN, tableIdOf } from '../../src/base/kv/keyspace.ts';
+import type { KvClient, KvRow } from '../../src/base/kv/kv-client.ts';
+import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import { nextSteadily, type SteadyFeedPorts } from '../../src/base/kv/steady-feed.ts';
+import type { ScratchFiles } from '../../src/base/scratch.ts';
+import { spanContains, type Span } from '../../src/base/span.ts';
+import {
+  addMs,
+  justBefore,
+  maxTimestamp,
+  TS_ZERO,
+  type Timestamp,
+} from '../../src/base/timestamp.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
+import { readNoLaterThan } from './feed-snapshots.ts';
+import {
+  coverSpans,
+  FollowedTables,
+  type Descriptors,
+  type TableSelector,
+} from './followed-tables.ts';
+import { decodeChange, isRowChange, truncateOf, type RowChange } from './row-change.ts';
+import { RowOrder } from './row-order.ts';
+import { UniqueSwaps } from './unique-swaps.ts';
+
+export interface DatabaseFeedPorts extends SteadyFeedPorts {
+  readonly kv: Pick<KvClient, 'advanceClock' | 'begin' | 'feed' | 'now'>;
+  readonly scratch: ScratchFiles | undefined;
+}
+
+export interface DatabaseFeedOptions<Route> extends Pick<
+  FeedOptions,
+  'after' | 'paceMs' | 'purpose' | 'signal'
+> {
+  readonly database: number;
+  readonly selector: TableSelector<Route>;
+}
+
+export interface DatabaseBatch {
+  /** Changes above `resolved` belong to a transaction that continues in the next batch. */
+  readonly changes: readonly RowChange[];
+  readonly resolved: Timestamp;
+}
+
+/**
+ * A feed that is further behind than this may be reading from disk, where each new feed scans its spans again. It first
+ * reads ahead in the catalog, so that one feed covers all schema changes of its backlog.
+ */
+const BACKLOG_MS = 2000;
+
+/** Reads all descriptors of a database, at `ts` or else at a current snapshot that is lower. */
+export function readDescriptors(
+  kv: DatabaseFeedPorts['kv'],
+  { database, signal }: { readonly database: number; readonly signal: AbortSignal },
+  ts: Timestamp,
+): Promise<{ rows: KvRow[]; asOf: Timestamp }> {
+  return readNoLaterThan(kv, ts, signal, async (txn, asOf) => {
+    const rows: KvRow[] = [];
+    const cursor = txn.scan(new DatabaseKeys(database).span('descriptors'), undefined);
+    for (let batch = await cursor.next(); batch !== undefined; batch = await cursor.next())
+      for (const row of batch) rows.push(row);
+    return { rows, asOf };
+  });
+}
+
+export class DatabaseFeed<Route> {
+  readonly #ports: DatabaseFeedPorts;
+  readonly #options: DatabaseFeedOptions<Route>;
+  readonly #catalogSpan: Span;
+  readonly #tables: FollowedTables<Route>;
+  readonly #order: RowOrder;
+  readonly #swaps = new UniqueSwaps();
+  /** The timestamp of `#tables`, and the previous versions of the tables that the commit at it has changed. */
+  #catalogTs: Timestamp;
+  #replaced = new Map<number, TableDescriptor>();
+  /** Undefined while a new key-value feed has to be opened. */
+  #source: KvFeed | undefined;
+  #spans: readonly Span[] = [];
+  /** The changes that `#source` has returned and that were not examined yet, and its resolved timestamp. */
+  #fetched: readonly FeedChange[] = [];
+  #fetchedTs: Timestamp;
+  /** Every commit at or below `#received` is in `#order`, or was delivered. Those up to `#resolved` were delivered. */
+  #received: Timestamp;
+  #resolved: Timestamp;
+  #wantedTs = TS_ZERO;
+  #isClosed = false;
+
+  static async open<Route>(
+    ports: DatabaseFeedPorts,
+    options: DatabaseFeedOptions<Route>,
+  ): Promise<DatabaseFeed<Route>> {
+    const { rows, asOf } = await readDescriptors(ports.kv, options, options.after);
+    const tables = new FollowedTables(options.selector);
+    tables.apply(rows);
+    return new DatabaseFeed(ports, options, tables, asOf);
+  }
+
+  private constructor(
+    ports: DatabaseFeedPorts,
+    options: DatabaseFeedOptions<Route>,
+    tables: FollowedTables<Route>,
+    catalogTs: Timestamp,
+  ) {
+    this.#ports = ports;
+    this.#options = options;
+    this.#catalogSpan = new DatabaseKeys(options.database).span('descriptors');
+    this.#tables = tables;
+    this.#order = new RowOrder(ports.scratch);
+    this.#catalogTs = this.#fetchedTs = catalogTs;
+    this.#received = this.#resolved = options.after;
+  }
+
+  /** The catalog as of the commits in the last batch. */
+  get descriptors(): Descriptors {
+    return this.#tables.descriptors;
+  }
+
+  /** The timestamp of the last commit that changed `descriptors`, or else of the start. */
+  get catalogTs(): Timestamp {
+    return this.#catalogTs;
+  }
+
+  /** Returns what the selector chose for a table of the last batch. */
+  routeOf(tableId: number): Route {
+    return must(this.#tables.get(tableId)).route;
+  }
+
+  /** Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. */
+  async next(): Promise<DatabaseBatch> {
+    while (this.#received <= this.#resolved) await this.#receive();
+    const { changes, resolved } = await this.#order.take(this.#received);
+    // A closed spool looks empty, which must not pass for the end of a transaction.
+    this.#checkOpen();
+    this.#resolved = resolved;
+    return { changes: changes.map((change) => this.#decode(change)), resolved };
+  }
+
+  /** Reaches a published timestamp within a few round trips. */
+  resolveSoon(ts: Timestamp): void {
+    this.#wantedTs = maxTimestamp(this.#wantedTs, ts);
+    this.#source?.resolveSoon(ts);
+  }
+
+  /** Frees the feed's memory and scratch files. It must also be called after an error or a cancellation. */
+  close(): void {
+    this.#isClosed = true;
+    this.#source?.close();
+    this.#order.close();
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new KvError('cancelled', 'the feed was closed');
+  }
+
+  /** Moves changes into `#order`, up to the next schema change. It is called only when all of those were delivered. */
+  async #receive(): Promise<void> {
+    if (this.#fetched.length === 0) await this.#fetch();
+    const fetched = this.#fetched;
+    const rows: FeedChange[] = [];
+    let count = 0;
+    for (const change of fetched) {
+      if (change.key >= TABLES_SPAN.start) this.#receiveRow(change, rows);
+      else if (change.ts > this.#catalogTs) break;
+      count++;
+    }
+    this.#fetched = fetched.slice(count);
+    const schemaChange = fetched[count];
+    const upTo = schemaChange === undefined ? this.#fetchedTs : justBefore(schemaChange.ts);
+    this.#swaps.finishUpTo(upTo, rows);
+    await this.#order.add(rows);
+    this.#received = maxTimestamp(this.#received, upTo);
+    if (schemaChange !== undefined && upTo <= this.#resolved)
+      await this.#changeSchema(schemaChange.ts);
+  }
+
+  #receiveRow(change: FeedChange, rows: FeedChange[]): void {
+    const table = this.#tables.get(must(tableIdOf(change.key)))?.table;
+    if (table !== undefined && change.ts > this.#resolved && isRowChange(table, change))
+      this.#swaps.add(table, change, rows);
+  }
+
+  async #fetch(): Promise<void> {
+    const source = this.#source ?? (await this.#openSource());
+    const { changes, resolved } = await nextSteadily(this.#ports, source, this.#fetchedTs);
+    this.#fetched = changes;
+    this.#fetchedTs = resolved;
+  }
+
+  /** Applies the descriptors of the commit at `ts`. They sort before its rows, and may fill several batches. */
+  async #changeSchema(ts: Timestamp): Promise<void> {
+    let writes: FeedChange[] = [];
+    for (;;) {
+      const found = this.#fetched.filter((each) => each.ts === ts && each.key < TABLES_SPAN.start);
+      writes = writes.concat(found);
+      this.#fetched = this.#fetched.slice(found.length);
+      if (this.#fetched.length > 0 || this.#fetchedTs >= ts) break;
+      await this.#fetch();
+    }
+    const tables = this.#tables;
+    const olds = writes.map(({ key }) => tables.descriptors.get(idOfDescriptorKey(key)));
+    this.#replaced = new Map(olds.flatMap((old) => (old?.kind === 'table' ? [[old.id, old]] : [])));
+    const needed = tables.spansOf(tables.apply(writes));
+    this.#catalogTs = ts;
+    const truncated = [...this.#replaced.values()].filter(
+      ({ id, primary }) => (tables.get(id)?.table.primary.id ?? primary.id) !== primary.id,
+    );
+    if (ts > this.#resolved) await this.#order.add(truncated.map(({ id }) => truncateOf(id, ts)));
+    if (needed.every(({ start }) => this.#spans.some((span) => spanContains(span, start)))) return;
+    this.#source?.close();
+    this.#source = undefined;
+    this.#fetched = [];
+    this.#fetchedTs = justBefore(ts);
+  }
+
+  async #openSource(): Promise<KvFeed> {
+    const { paceMs, purpose, signal } = this.#options;
+    this.#spans = coverSpans([...this.#tables.spansOf(), ...(await this.#upcomingSpans())]);
+    this.#checkOpen();
+    const spans = [this.#catalogSpan, ...this.#spans];
+    const after = this.#fetchedTs;
+    const options = { spans, after, wantsOld: true, isPrompt: true, paceMs, purpose, signal };
+    this.#source = this.#ports.kv.feed(options);
+    this.#source.resolveSoon(this.#wantedTs);
+    return this.#source;
+  }
+
+  /** Returns the spans that the schema changes in a long backlog will add. */
+  async #upcomingSpans(): Promise<Span[]> {
+    const { kv } = this.#ports;
+    const horizon = addMs(kv.now(), -BACKLOG_MS);
+    let position = this.#catalogTs;
+    if (position >= horizon) return [];
+    const tables = this.#tables.copy();
+    const found = new Map<string, Span>();
+    const { signal } = this.#options;
+    const feed = kv.feed({ spans: [this.#catalogSpan], after: position, isPrompt: true, signal });
+    try {
+      let writes: FeedChange[] = [];
+      const apply = (): void => {
+        for (const span of tables.spansOf(tables.apply(writes))) found.set(span.start, span);
+        writes = [];
+      };
+      while (position < horizon && !this.#isClosed) {
+        const { changes, resolved } = await nextSteadily(this.#ports, feed, position);
+        for (const change of changes) {
+          if (change.ts !== writes[0]?.ts) apply();
+          writes.push(change);
+        }
+        position = resolved;
+        if ((writes[0]?.ts ?? position) <= position) apply();
+      }
+    } finally {
+      feed.close();
+    }
+    return [...found.values()];
+  }
+
+  #decode(change: FeedChange): RowChange {
+    const { table } = must(this.#tables.get(must(tableIdOf(change.key))));
+    const replaced = change.ts === this.#catalogTs ? this.#replaced.get(table.id) : undefined;
+    return decodeChange(change, table, replaced ?? table);
+  }
+}

@@ -1,0 +1,44 @@
+/** A decoded change of a row, as the feeds of tables and of databases deliver it. */
+import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
+import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
+import type { Row } from '../types/datum.ts';
+
+export interface RowChange {
+  readonly kind: 'truncate' | 'delete' | 'update' | 'insert';
+  /** The commit timestamp. */
+  readonly ts: Timestamp;
+  /** The table as of the commit, and the new row of an update or insert, with a value for each of its columns. */
+  readonly table: TableDescriptor;
+  readonly row: Row | undefined;
+  /** The table just before the commit, and the old row of an update or delete, with a value for each of its columns. */
+  readonly oldTable: TableDescriptor;
+  readonly old: Row | undefined;
+}
+
+export function decodeChange(
+  { key, ts, value, old }: FeedChange,
+  table: TableDescriptor,
+  oldTable: TableDescriptor,
+): RowChange {
+  return {
+    kind: value === undefined ? (old ? 'delete' : 'truncate') : old ? 'update' : 'insert',
+    ts,
+    table,
+    row: value && codecOf(table).readRow({ key, value }),
+    oldTable,
+    old: old && codecOf(oldTable).readRow({ key, value: old }),
+  };
+}
+
+/** Returns the stored change that stands for a truncate. */
+export function truncateOf(tableId: number, ts: Timestamp): FeedChange {
+  return { key: tablePrefix(tableId), ts, value: undefined, old: undefined };
+}
+
+/** Checks that a change is in the table's primary index, and is not a row that its transaction inserted and deleted. */
+export function isRowChange(table: TableDescriptor, { key, value, old }: FeedChange): boolean {
+  return (value !== undefined || old !== undefined) && key.startsWith(codecOf(table).prefix);
+}

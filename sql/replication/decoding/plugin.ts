@@ -1,0 +1,119 @@
+/** The interface of output plugins, and the buffer into which they write their messages. */
+import { ByteWriter } from '../../../src/base/bytes.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { PublishedOperation, Publishing } from '../../catalog/publications.ts';
+import { isPublishable } from '../../catalog/publications.ts';
+import { booleanOf } from '../../catalog/tables/view-options.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Descriptors } from '../../feed/followed-tables.ts';
+import type { Relation, RelationChange } from './relation.ts';
+import type { OutputBatch, OutputMessage, PluginName, PluginOptions } from './stream-api.ts';
+import type { ValuePrinter } from './value-printer.ts';
+
+/** `offset` is the position of a change within its transaction's LSNs. */
+export interface Plugin {
+  /** The publications that the consumer has asked for. */
+  readonly publicationNames: readonly string[];
+  /** Returns how each table of a catalog is published. The inner function may throw a `SqlError`. */
+  select(descriptors: Descriptors): (table: TableDescriptor) => Publishing | undefined;
+  begin(ts: Timestamp): void;
+  truncate(ts: Timestamp, offset: number, relations: readonly Relation[]): void;
+  change(ts: Timestamp, offset: number, change: RelationChange): void;
+  commit(ts: Timestamp): void;
+}
+
+export interface PluginHost {
+  readonly out: Output;
+  readonly printer: ValuePrinter;
+  readonly options: PluginOptions;
+  warn(message: string): void;
+}
+
+/** A buffer that has grown beyond this size is not used again. */
+const KEPT_BYTES_MAX = 4 << 20;
+
+export class Output {
+  writer = new ByteWriter();
+  #messages: OutputMessage[] = [];
+  #start = 0;
+
+  /** Ends the message that was written since the last call. */
+  end(ts: Timestamp, offset: number, isPreamble = false): void {
+    const end = this.writer.length;
+    this.#messages.push({ ts, offset, isPreamble, start: this.#start, end });
+    this.#start = end;
+  }
+
+  text(ts: Timestamp, offset: number, text: string): void {
+    writeText(this.writer, text);
+    this.end(ts, offset);
+  }
+
+  take(resolved: Timestamp): OutputBatch {
+    const { writer } = this;
+    const isLarge = writer.length > KEPT_BYTES_MAX;
+    const bytes = isLarge ? writer.view() : writer.copy();
+    const messages = this.#messages;
+    if (isLarge) this.writer = new ByteWriter();
+    else writer.reset();
+    this.#messages = [];
+    this.#start = 0;
+    return { bytes, messages, resolved };
+  }
+}
+
+/** Writes UTF-8. `ByteWriter.utf8` reserves three bytes for each character, which is too much for a long text. */
+export function writeText(writer: ByteWriter, text: string): void {
+  if (text.length < KEPT_BYTES_MAX) writer.utf8(text);
+  else writer.raw(Buffer.from(text));
+}
+
+/** Publishes all visible columns of a table under its own name, for the plugins that do not use publications. */
+export function publishWhole(
+  table: TableDescriptor,
+  operations: ReadonlySet<PublishedOperation>,
+): Publishing | undefined {
+  if (!isPublishable(table)) return undefined;
+  const columnIds = table.columns.filter(({ isHidden }) => !isHidden).map(({ id }) => id);
+  return { as: table, operations, columnIds, filters: { insert: [], update: [], delete: [] } };
+}
+
+/** The options that a consumer has given to a plugin. The last value of a name counts. */
+export class OptionReader<Name extends string> {
+  readonly #values: ReadonlyMap<string, string | undefined>;
+
+  /** Fails for an option that is not among `names`. */
+  constructor(plugin: PluginName, given: PluginOptions, names: readonly Name[]) {
+    for (const [name, value] of given) {
+      if (names.includes(name as Name)) continue;
+      throw new SqlError(
+        SQLSTATE.INVALID_PARAMETER_VALUE,
+        `option "${name}" = "${value ?? '(null)'}" is unknown`,
+        { hint: `The options of ${plugin} are ${names.join(', ')}.` },
+      );
+    }
+    this.#values = new Map(given);
+  }
+
+  text(name: Name): string | undefined {
+    return this.#values.get(name);
+  }
+
+  /** An option without a value is true. */
+  flag(name: Name, otherwise = false): boolean {
+    if (!this.#values.has(name)) return otherwise;
+    const value = booleanOf(this.text(name) ?? 'on');
+    if (value === undefined) throw this.invalid(name, 'Use true or false.');
+    return value;
+  }
+
+  invalid(name: Name, hint: string): SqlError {
+    return new SqlError(
+      SQLSTATE.INVALID_PARAMETER_VALUE,
+      `could not parse value "${this.text(name)}" for parameter "${name}"`,
+      { hint },
+    );
+  }
+}

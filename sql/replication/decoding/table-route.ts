@@ -1,0 +1,118 @@
+/** Turns the changes of one table into those that a consumer receives, by the rules of its publications. */
+import { must } from '../../../src/base/assert.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
+import type { Publishing, RowOperation } from '../../catalog/publications.ts';
+import { compileRowFilters } from '../../compile/row-filters.ts';
+import type { RowChange } from '../../feed/row-change.ts';
+import type { Row } from '../../types/datum.ts';
+import { typeOid, type SqlType } from '../../types/sql-type.ts';
+import {
+  identityColumnIds,
+  relationOf,
+  withColumns,
+  type Relation,
+  type RelationChange,
+} from './relation.ts';
+
+/** How the rows of an earlier version of the table are sent. */
+interface OldShape {
+  readonly relation: Relation;
+  readonly convert: (row: Row) => Row;
+}
+
+export class TableRoute {
+  readonly publishing: Publishing;
+  readonly relation: Relation;
+  readonly #table: TableDescriptor;
+  /** Converts a row of a partition to one of the ancestor as which it is sent. */
+  readonly #convert: (row: Row) => Row;
+  readonly #filters: Readonly<Record<RowOperation, (row: Row) => boolean>>;
+  readonly #oldShapes = new WeakMap<TableDescriptor, OldShape>();
+
+  constructor(table: TableDescriptor, publishing: Publishing) {
+    const { as, columnIds, filters } = publishing;
+    this.publishing = publishing;
+    this.relation = relationOf(as, columnIds);
+    this.#table = table;
+    const ordinals = ordinalsIn(table, as);
+    this.#convert = as === table ? (row) => row : (row) => rowAt(row, ordinals);
+    this.#oldShapes.set(table, { relation: this.relation, convert: this.#convert });
+    this.#filters = {
+      insert: compileRowFilters(as, filters.insert),
+      update: compileRowFilters(as, filters.update),
+      delete: compileRowFilters(as, filters.delete),
+    };
+  }
+
+  /**
+   * Returns undefined if the change is not sent. An update that crosses the row filter becomes an insert or a delete.
+   */
+  changeOf(kind: RowOperation, change: RowChange): RelationChange | undefined {
+    if (!this.publishing.operations.has(kind)) return undefined;
+    if (kind === 'update' && this.#isKeylessRewrite(change.oldTable)) return undefined;
+    const { relation } = this;
+    const { relation: oldRelation, convert } = this.#shapeOf(change.oldTable);
+    const passes = this.#filters[kind];
+    let row = change.row && this.#convert(change.row);
+    let old = change.old && convert(change.old);
+    if (row !== undefined && !passes(row)) row = undefined;
+    if (old !== undefined && !passes(old)) old = undefined;
+    if (row === undefined) return old && { kind: 'delete', relation, row, oldRelation, old };
+    return { kind: old === undefined ? 'insert' : 'update', relation, row, oldRelation, old };
+  }
+
+  /**
+   * ALTER TABLE rewrites rows with updates. Without a replica identity a consumer could not apply them, and PostgreSQL
+   * sends nothing for a rewrite either.
+   */
+  #isKeylessRewrite(oldTable: TableDescriptor): boolean {
+    return oldTable !== this.#table && !hasIdentity(oldTable) && !hasIdentity(this.#table);
+  }
+
+  #shapeOf(oldTable: TableDescriptor): OldShape {
+    let shape = this.#oldShapes.get(oldTable);
+    if (shape === undefined) this.#oldShapes.set(oldTable, (shape = this.#makeShape(oldTable)));
+    return shape;
+  }
+
+  /**
+   * An old row keeps the types of its values. A column that it lacks gets the value of rows that predate the column.
+   */
+  #makeShape(oldTable: TableDescriptor): OldShape {
+    const sources = this.#table.columns.map(({ id, name, missing }) => {
+      let ordinal = oldTable.columns.findIndex((column) => column.id === id);
+      // A conversion gives the column a new id.
+      if (ordinal < 0) ordinal = oldTable.columns.findIndex((column) => column.name === name);
+      return { ordinal, missing, type: oldTable.columns[ordinal]?.type };
+    });
+    const ordinals = ordinalsIn(this.#table, this.publishing.as);
+    const columns = this.relation.columns.map((each) => {
+      const { type = each.type } = must(sources[must(ordinals[each.ordinal])]);
+      return { ...each, type };
+    });
+    return {
+      relation: withColumns(this.relation, columns),
+      convert: (row) =>
+        this.#convert(
+          sources.map(({ ordinal, missing }) => (ordinal < 0 ? missing : (row[ordinal] ?? null))),
+        ),
+    };
+  }
+}
+
+function hasIdentity(table: TableDescriptor): boolean {
+  return table.traits?.replicaIdentity === 'full' || identityColumnIds(table).length > 0;
+}
+
+/** Whether a new primary index comes from a change of the key, which moves all rows, and not from TRUNCATE. */
+export function isKeyChange({ table, oldTable }: RowChange): boolean {
+  const keyOf = ({ primary, columns }: TableDescriptor): string =>
+    primary.columns
+      .map(({ columnId }) => {
+        const type: SqlType = must(columns.find(({ id }) => id === columnId)).type;
+        return `${columnId} ${typeOid(type)} ${type.modifier} ${type.collation?.oid}`;
+      })
+      .join();
+  return keyOf(table) !== keyOf(oldTable);
+}

@@ -1,0 +1,80 @@
+/** Prints values and type names for output plugins, by the consumer's settings and the catalog as of each commit. */
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { isReg, withNames } from '../../binder/named-oids.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
+import type { Descriptors } from '../../feed/followed-tables.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { FormatContext, ObjectNames } from '../../types/format-context.ts';
+import { shippedName } from '../../types/search/shipped.ts';
+import { REGTYPE, TIMESTAMPTZ, type SqlType } from '../../types/sql-type.ts';
+import { encodeText, isPlainString, textEncoderFor } from '../../types/text-format.ts';
+import type { TextEncoding } from '../../types/text/encoding.ts';
+import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
+import { namedPart, userTypeName } from '../../types/user-types.ts';
+import { commitMicros } from '../lsn.ts';
+import type { RelationChange } from './relation.ts';
+
+export type Print = (value: Datum) => string;
+
+export class ValuePrinter {
+  readonly encoding: TextEncoding;
+  readonly #format: FormatContext;
+  readonly #names: Pick<ObjectNames, 'nameOf'>;
+
+  constructor(format: FormatContext, encoding: TextEncoding, descriptors: () => Descriptors) {
+    this.encoding = encoding;
+    this.#format = format;
+    this.#names = { nameOf: (type, oid) => objectName(descriptors(), type, oid) };
+  }
+
+  /** Returns the function that prints the values of a type, except for NULL. */
+  of(type: SqlType): Print {
+    if (isPlainString(type)) return (value) => value as string;
+    const encode = textEncoderFor(type);
+    const format = this.#format;
+    if (isReg(type)) return (value) => encode(withNames(type, value, this.#names), format);
+    return (value) => encode(value, format);
+  }
+
+  commitTime(ts: Timestamp): string {
+    return encodeText(TIMESTAMPTZ, BigInt(commitMicros(ts)), this.#format);
+  }
+
+  /** Whether an update has to name its old row, because the replica identity is FULL or its value has changed. */
+  needsOldKey({ relation, row, oldRelation, old }: RelationChange): boolean {
+    if (relation.identity === 'full') return true;
+    return relation.keys.some(({ ordinal, type }, i) => {
+      const [now, before] = [row?.[ordinal] ?? null, old?.[ordinal] ?? null];
+      const oldType = oldRelation.keys[i]?.type ?? type;
+      if (now === null || before === null) return now !== before;
+      if (now === before && type === oldType) return false;
+      return this.of(type)(now) !== this.of(oldType)(before);
+    });
+  }
+}
+
+/** Names the objects that have descriptors, and built-in types. Any other OID is printed as a number. */
+function objectName(descriptors: Descriptors, type: number, oid: number): string {
+  const object = descriptors.get(oid);
+  if (object !== undefined && isOwnable(object)) return qualifiedName(object);
+  const builtIn = type === REGTYPE.oid ? typeOfOid(oid) : undefined;
+  return builtIn ? displayName(builtIn) : (shippedName(type, oid) ?? String(oid));
+}
+
+export function qualifiedName({ schema, name }: { schema: string; name: string }): string {
+  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
+}
+
+/** Adds the schema to a type's name if the default search path does not find the type. */
+export function withTypeSchema(type: SqlType, name: string): string {
+  const schema = userTypeName(namedPart(type))?.schema ?? 'pg_catalog';
+  return ['public', 'pg_catalog'].includes(schema) ? name : `${quoteIdentifier(schema)}.${name}`;
+}
+
+const UNQUOTED = ['int2', 'int4', 'int8', 'oid', 'float4', 'float8', 'numeric'];
+
+/** Whether the text plugins print a type's values without quotes. They quote those of a domain over such a type. */
+export function isUnquotedNumber(type: SqlType): boolean {
+  return userTypeName(type) === undefined && UNQUOTED.includes(catalogNameOf(type));
+}

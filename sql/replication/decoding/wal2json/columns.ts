@@ -1,0 +1,73 @@
+/** What both formats of `wal2json` print about a column. Every string is already JSON. */
+import { deparseDefault } from '../../../pg-catalog/deparse/deparse-expressions.ts';
+import { namedIndexes, type TableDescriptor } from '../../../catalog/descriptors.ts';
+import type { Row } from '../../../types/datum.ts';
+import { typeOid, type SqlType } from '../../../types/sql-type.ts';
+import { catalogNameOf, formatType } from '../../../types/type-registry.ts';
+import { userTypeName } from '../../../types/user-types.ts';
+import type { Relation } from '../relation.ts';
+import type { Print, ValuePrinter } from '../value-printer.ts';
+import { isUnquotedNumber, withTypeSchema } from '../value-printer.ts';
+import type { Wal2jsonOptions } from './options.ts';
+
+export interface JsonColumn {
+  readonly name: string;
+  readonly type: string;
+  readonly typeOid: number;
+  readonly position: number;
+  readonly isOptional: boolean;
+  readonly default: string;
+  readonly isKey: boolean;
+  readonly isInPrimaryKey: boolean;
+  valueIn(row: Row): string;
+}
+
+export function jsonColumnsOf(
+  { table, columns }: Relation,
+  { version, flags }: Wal2jsonOptions,
+  printer: ValuePrinter,
+): JsonColumn[] {
+  const primaryIds = primaryKeyIds(table);
+  return columns.map(({ column, ordinal, type, isKey }, i) => {
+    const base = (flags['include-domain-data-type'] ? type.domain?.base : undefined) ?? type;
+    const print = jsonPrinter(type, printer.of(type), flags['numeric-data-types-as-string']);
+    return {
+      name: JSON.stringify(column.name),
+      type: typeName(base, version === 2 || flags['include-typmod']),
+      typeOid: typeOid(version === 1 ? base : type),
+      position: i + 1,
+      isOptional: !column.isNotNull,
+      default: JSON.stringify(column.defaultSql === undefined ? null : deparseDefault(column)),
+      isKey,
+      isInPrimaryKey: primaryIds.includes(column.id),
+      valueIn: (row) => {
+        const value = row[ordinal] ?? null;
+        return value === null ? 'null' : print(value);
+      },
+    };
+  });
+}
+
+function primaryKeyIds(table: TableDescriptor): number[] {
+  const index = namedIndexes(table).find((each) => each === table.primary || each.isPrimaryKey);
+  return index?.columns.map(({ columnId }) => columnId) ?? [];
+}
+
+function typeName(type: SqlType, hasModifier: boolean): string {
+  if (!hasModifier) return JSON.stringify(catalogNameOf(type));
+  // A name that is quoted as a whole loses its quotes, as in `char`.
+  return JSON.stringify(withTypeSchema(type, formatType(type)).replace(/^"([^"]*)"$/, '$1'));
+}
+
+function jsonPrinter(type: SqlType, print: Print, quotesNumbers: boolean): Print {
+  if (isUnquotedNumber(type) && !quotesNumbers) {
+    return (value) => {
+      const text = print(value);
+      return /NaN|Infinity/.test(text) ? 'null' : text;
+    };
+  }
+  const name = userTypeName(type) === undefined ? catalogNameOf(type) : undefined;
+  if (name === 'bool') return String;
+  if (name === 'bytea') return (value) => `"${Buffer.from(value as Uint8Array).toString('hex')}"`;
+  return (value) => JSON.stringify(print(value));
+}

@@ -1,0 +1,303 @@
+/**
+ * Checks decoding on the local key-value store. test/e2e/replication compares the plugins' formats with PostgreSQL's.
+ */
+import { describe, expect, it, vi } from 'vitest';
+import { coverSpans } from '../../../../sql/feed/followed-tables.ts';
+import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
+import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
+import type { PluginName } from '../../../../sql/replication/decoding/stream-api.ts';
+import { confirmedBy, lsnHigh, lsnLow, lsnOf } from '../../../../sql/replication/lsn.ts';
+import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
+import { UTF8 } from '../../../../sql/types/text/encoding.ts';
+import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
+import { withBulkSizes } from '../../../../src/app/sim/small-bulk.ts';
+import { tableSpan } from '../../../../src/base/kv/keyspace.ts';
+import { spanContains, type Span } from '../../../../src/base/span.ts';
+import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { linesOf, makeHarness, virtualEnv } from '../../../support/sql-harness.ts';
+
+/** Describes pgoutput's messages in short lines. Key columns have a star, and Begin and Commit are left out. */
+function describePgoutput(messages: Buffer[]): string[] {
+  const names = new Map();
+  return messages.flatMap((bytes) => {
+    let at = 1;
+    const int = (size: number) => bytes.readUIntBE((at += size) - size, size);
+    const text = (length: number) => bytes.toString('utf8', at, (at += length));
+    const name = () => text(bytes.indexOf(0, at) + 1 - at).slice(0, -1);
+    const many = (count: number, read: () => unknown) => Array.from({ length: count }, read).join();
+    const kind = String.fromCharCode(bytes[0]!);
+    if ('BCY'.includes(kind)) return [];
+    const id = int(4);
+    if (kind === 'T') return text(1) && `T ${many(id, () => names.get(int(4)))}`;
+    if (kind === 'R') {
+      names.set(id, name() && name());
+      const column = () => [int(1) ? '*' : '', name(), text(8).slice(8)].join('');
+      return `R ${names.get(id)} ${text(1)} ${many(int(2), column)}`;
+    }
+    let line = `${kind} ${names.get(id)}`;
+    while (at < bytes.length)
+      line += ` ${text(1)}(${many(int(2), () => (text(1) === 'n' ? '' : text(int(4))))})`;
+    return line;
+  });
+}
+
+async function setUp(schema: string) {
+  const harness = makeHarness({ batchRows: 2 });
+  const { kv } = harness;
+  const env = virtualEnv(harness.time);
+  const session = await harness.open();
+  const sql = (text: string) => linesOf(session, text);
+  await sql(schema);
+  const warnings: string[] = [];
+  const open = (after: Timestamp, plugin: PluginName, options: object) =>
+    LogicalStream.open(
+      { kv, env, scratch: new MemoryScratch() },
+      {
+        database: FIRST_DATABASE,
+        plugin,
+        options: Object.entries(options),
+        after,
+        format: DEFAULT_FORMAT,
+        encoding: UTF8,
+        onWarning: (message) => warnings.push(message),
+        signal: new AbortController().signal,
+      },
+    );
+  const read = async (after: Timestamp, plugin: PluginName, options: object) => {
+    const stream = await open(after, plugin, options);
+    const all = [];
+    for (let resolved = after; resolved < kv.now();) {
+      const batch = await stream.next();
+      expect(batch.messages.filter(({ ts }) => ts <= resolved)).toEqual([]);
+      for (const each of batch.messages)
+        all.push({ ...each, bytes: batch.bytes.subarray(each.start, each.end) });
+      ({ resolved } = batch);
+    }
+    stream.close();
+    return all;
+  };
+  /** Runs each text as a transaction, and only then reads the stream. */
+  const run = async (texts: string[], plugin: PluginName, options: object) => {
+    const after = kv.now();
+    for (const text of texts) await sql(text);
+    return (await read(after, plugin, options)).map(({ bytes }) => bytes);
+  };
+  const published = async (...texts: string[]) =>
+    describePgoutput(await run(texts, 'pgoutput', PGOUTPUT));
+  return { ...harness, sql, open, read, run, published, warnings };
+}
+
+const PGOUTPUT = { proto_version: '1', publication_names: 'p' };
+const TABLE = 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 10), (2, 20);';
+const ALL = 'CREATE PUBLICATION p FOR ALL TABLES;';
+const PARTITIONED = `CREATE TABLE m (id int PRIMARY KEY, v text) PARTITION BY RANGE (id);
+  CREATE TABLE m1 (v text, id int NOT NULL); ALTER TABLE m ATTACH PARTITION m1 FOR VALUES FROM (0) TO (10);
+  CREATE TABLE m2 PARTITION OF m DEFAULT;`;
+
+describe('LSNs', () => {
+  it('confirm exactly the commits whose record lies below them', () => {
+    const ts = (2 ** 52 + 2 ** 22 + 5) as Timestamp;
+    const confirmed = [1, 1010, 1011, 1016, 1017].map(
+      (offset) => confirmedBy(lsnOf(ts, offset)) - ts,
+    );
+    expect(confirmed).toEqual([-1, -1, 0, 0, 0]);
+    expect(confirmedBy(0n)).toBe(0);
+    expect((BigInt(lsnHigh(ts)) << 32n) + BigInt(lsnLow(ts, 7))).toBe(lsnOf(ts, 7));
+  });
+});
+
+describe('pgoutput', () => {
+  it('follows tables and publications from their own commits', async () => {
+    const { published, warnings } = await setUp(TABLE);
+    const lines = await published(
+      'INSERT INTO t VALUES (3, 30)',
+      'CREATE PUBLICATION p FOR TABLE t; INSERT INTO t VALUES (4, 40)',
+      'CREATE TABLE u (k text); INSERT INTO u VALUES (1); ALTER PUBLICATION p ADD TABLE u',
+      'ALTER TABLE t RENAME n TO m; UPDATE t SET m = 0 WHERE id = 1',
+      'TRUNCATE t, u; INSERT INTO u VALUES (2)',
+      'DROP PUBLICATION p',
+      'INSERT INTO u VALUES (3)',
+      ALL,
+    );
+    expect(lines).toEqual([
+      'R t d *id,n',
+      'I t N(4,40)',
+      'R u d k',
+      'I u N(1)',
+      'R t d *id,m',
+      'U t N(1,0)',
+      'R t d *id,m',
+      'R u d k',
+      'T t,u',
+      'I u N(2)',
+    ]);
+    expect(warnings).toEqual(['publication "p" was dropped or renamed, and is skipped']);
+  });
+
+  it('turns an update across a row filter into an insert or a delete', async () => {
+    const { published } = await setUp(`${TABLE} ALTER TABLE t REPLICA IDENTITY FULL;
+      CREATE PUBLICATION p FOR TABLE t WHERE (n > 15)`);
+    expect(await published('UPDATE t SET n = 30 - n', 'UPDATE t SET n = n + 1')).toEqual([
+      'R t f *id,*n',
+      'I t N(1,20)',
+      'D t O(2,20)',
+      'U t O(1,20) N(1,21)',
+    ]);
+  });
+
+  it('sends the old key only if the replica identity has changed', async () => {
+    const { published } = await setUp(`CREATE TABLE t (k int NOT NULL UNIQUE, n int, secret int);
+      ALTER TABLE t REPLICA IDENTITY USING INDEX t_k_key; INSERT INTO t VALUES (1, 1, 1);
+      CREATE PUBLICATION p FOR TABLE t (k, n)`);
+    const lines = await published('UPDATE t SET n = 2', 'UPDATE t SET k = 2', 'DELETE FROM t');
+    expect(lines).toEqual(['R t i *k,n', 'U t N(1,2)', 'U t K(1,) N(2,2)', 'D t K(2,)']);
+  });
+
+  it('sends partitions as their root, and only the truncation of the root', async () => {
+    const { published } = await setUp(`${PARTITIONED}
+      CREATE PUBLICATION p FOR TABLE m WITH (publish_via_partition_root)`);
+    const lines = await published(
+      "INSERT INTO m VALUES (1, 'a'), (11, 'b')",
+      'UPDATE m SET id = 12 WHERE id = 1',
+      'TRUNCATE m2',
+      'TRUNCATE m',
+    );
+    expect(lines.filter((line) => line !== 'R m d *id,v')).toEqual([
+      'I m N(1,a)',
+      'I m N(11,b)',
+      'D m K(1,)',
+      'I m N(12,a)',
+      'T m',
+    ]);
+  });
+
+  it('replaces all rows when the primary key changes', async () => {
+    const { published } = await setUp(TABLE + ALL);
+    const rows = ['I t N(1,10)', 'I t N(2,20)'];
+    expect(await published('ALTER TABLE t ALTER id TYPE bigint')).toEqual([
+      'R t d *id,n',
+      'T t',
+      ...rows,
+    ]);
+    // A subscriber could not truncate the table any more.
+    const lines = await published(
+      'CREATE TABLE child (id int REFERENCES t)',
+      'ALTER TABLE t ALTER id TYPE numeric',
+    );
+    expect(lines).toEqual(['R t f *id,*n', 'D t O(1,10)', 'D t O(2,20)', 'R t d *id,n', ...rows]);
+  });
+
+  it('sends a rewrite as updates, unless the table has no replica identity', async () => {
+    const { published } = await setUp(`CREATE TABLE full_rows (n int); CREATE TABLE keyless (n int);
+      ALTER TABLE full_rows REPLICA IDENTITY FULL;
+      INSERT INTO full_rows VALUES (1); INSERT INTO keyless VALUES (1); ${ALL}`);
+    const lines = await published(
+      'ALTER TABLE keyless ALTER n TYPE boolean USING n > 0',
+      'ALTER TABLE full_rows ALTER n TYPE boolean USING n > 0, ADD m int DEFAULT 7',
+    );
+    expect(lines).toEqual(['R full_rows f *n,*m', 'U full_rows O(1,7) N(t,7)']);
+  });
+
+  it('repeats the same messages from every position, however the batches are cut', async () => {
+    const { kv, sql, read } = await setUp(TABLE + ALL);
+    const starts: Timestamp[] = [];
+    for (const text of [
+      'INSERT INTO t SELECT i, i FROM generate_series(3, 1100) i',
+      'CREATE TABLE a (k int); CREATE TABLE b (k int); INSERT INTO b VALUES (1); DELETE FROM t WHERE id < 9',
+      'TRUNCATE a, b, t; INSERT INTO a VALUES (2)',
+    ]) {
+      starts.push(kv.now());
+      await sql(text);
+    }
+    const messagesAfter = async (after: Timestamp) =>
+      (await read(after, 'pgoutput', PGOUTPUT))
+        .filter(({ isPreamble }) => !isPreamble)
+        .map(({ ts, offset, bytes }) => [ts, offset, bytes.toString('hex')] as const);
+    const whole = await messagesAfter(starts[0]!);
+    expect(whole).toHaveLength(1100 + 11 + 4);
+    await withBulkSizes({ feedBatchBytes: 1, feedSpoolBytes: 20_000 }, async () => {
+      for (const after of starts)
+        expect(await messagesAfter(after)).toEqual(whole.filter(([ts]) => ts > after));
+    });
+  });
+
+  it('opens one feed for a backlog with many new tables', async () => {
+    const { kv, time, sql, read } = await setUp(ALL);
+    const after = kv.now();
+    for (let i = 0; i < 10; i++) await sql(`CREATE TABLE t${i} AS SELECT ${i} AS n`);
+    time.advance(5000);
+    await sql('INSERT INTO t0 VALUES (10)');
+    const feed = vi.spyOn(kv, 'feed');
+    const lines = describePgoutput(
+      (await read(after, 'pgoutput', PGOUTPUT)).map(({ bytes }) => bytes),
+    );
+    expect(lines.filter((line) => line.startsWith('I'))).toHaveLength(11);
+    expect(feed.mock.calls.filter(([{ wantsOld }]) => wantsOld)).toHaveLength(1);
+  });
+
+  it('covers thousands of tables with few spans', () => {
+    const tables = Array.from({ length: 3000 }, (_, i) =>
+      tableSpan(20_000 + i * 3 + (i > 9 ? 500 : 0)),
+    );
+    const spans = coverSpans(tables.toReversed());
+    const isCovered = ({ start }: Span) => spans.some((span) => spanContains(span, start));
+    expect(spans).toHaveLength(128);
+    expect(tables.every(isCovered)).toBe(true);
+    expect(isCovered(tableSpan(20_300))).toBe(false);
+  });
+});
+
+describe('the text plugins', () => {
+  it('print object names and valid JSON for any name or value', async () => {
+    const { run } = await setUp(`CREATE SCHEMA "a b"; CREATE TYPE "a b"."c""d" AS ENUM ('x');
+      CREATE TABLE "t""," ("k""" "a b"."c""d", f float8, r regclass, s text)`);
+    const insert = `INSERT INTO "t""," VALUES ('x', 'NaN', '"t"","', E'"\\\\\\n')`;
+    const [first] = await run([insert], 'wal2json', { 'add-tables': 'x.y, *.t"\\,' });
+    expect(JSON.parse(String(first)).change).toEqual([
+      {
+        kind: 'insert',
+        schema: 'public',
+        table: 't",',
+        columnnames: ['k"', 'f', 'r', 's'],
+        columntypes: ['"a b"."c""d"', 'double precision', 'regclass', 'text'],
+        columnvalues: ['x', null, 'public."t"","', '"\\\n'],
+      },
+    ]);
+  });
+
+  it('skip what a table without replica identity cannot name, with one warning', async () => {
+    const { run, warnings } = await setUp('CREATE TABLE k (n int); INSERT INTO k VALUES (1)');
+    const options = { 'format-version': '2', 'include-transaction': 'off' };
+    expect(await run(['UPDATE k SET n = 2', 'DELETE FROM k'], 'wal2json', options)).toEqual([]);
+    expect(warnings).toHaveLength(1);
+    const texts = ['INSERT INTO k VALUES (3)', 'DELETE FROM k'];
+    const lines = await run(texts, 'test_decoding', { 'include-xids': '0' });
+    expect(lines.map(String)).toEqual([
+      'BEGIN',
+      'table public.k: INSERT: n[integer]:3',
+      'COMMIT',
+      'BEGIN',
+      'table public.k: DELETE: (no-tuple-data)',
+      'COMMIT',
+    ]);
+  });
+});
+
+describe('bad options', () => {
+  it.each([
+    ['pgoutput', { publication_names: 'p' }, '0A000'],
+    ['pgoutput', { ...PGOUTPUT, proto_version: '4' }, '0A000'],
+    ['pgoutput', { ...PGOUTPUT, two_phase: 'on' }, '0A000'],
+    ['pgoutput', { proto_version: '1' }, '22023'],
+    ['pgoutput', { ...PGOUTPUT, publication_names: 'p,"q' }, '42602'],
+    ['pgoutput', { ...PGOUTPUT, publication_names: 'p,q' }, '42704'],
+    ['wal2json', { 'format-version': '3' }, '22023'],
+    ['wal2json', { 'add-tables': 'a.b,c' }, '22023'],
+    ['wal2json', { actions: 'merge' }, '22023'],
+    ['test_decoding', { 'include-xids': 'perhaps' }, '22023'],
+    ['test_decoding', { unknown: undefined }, '22023'],
+  ] as const)('%s %j fails with %s', async (plugin, options, sqlState) => {
+    const { kv, open } = await setUp(ALL);
+    await expect(open(kv.now(), plugin, options)).rejects.toMatchObject({ sqlState });
+  });
+});
