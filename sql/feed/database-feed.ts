@@ -165,7 +165,7 @@ export class DatabaseFeed<Route> {
 
   /** Moves changes into `#order`, up to the next schema change. It is called only when all of those were delivered. */
   async #receive(): Promise<void> {
-    if (this.#fetched.length === 0) await this.#fetch();
+    if (this.#fetched.length === 0 && this.#fetchedTs <= this.#received) await this.#fetch();
     const fetched = this.#fetched;
     const rows: FeedChange[] = [];
     let count = 0;
