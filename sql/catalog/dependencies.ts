@@ -21,7 +21,7 @@ export type PartKindName =
   | 'rule';
 
 /** The kinds of objects that have no descriptor. An extension member is a built-in operator class or dictionary. */
-export type ListedKindName = 'schema' | 'extension' | 'extension member' | 'role';
+export type ListedKindName = 'schema' | 'extension' | 'extension member' | 'role' | 'subscription';
 
 /**
  * Identifies an object, regardless of its name. An object with a descriptor is addressed by its namespace and id. For

@@ -17,6 +17,8 @@ import { SEQUENCE_INTROSPECTION } from './sequence/introspection.ts';
 import { SEQUENCE_KIND } from './sequence/kind.ts';
 import { STATISTICS_INTROSPECTION } from './statistics/introspection.ts';
 import { STATISTICS_KIND } from './statistics/kind.ts';
+import { SUBSCRIPTION_INTROSPECTION } from './subscription/introspection.ts';
+import { SUBSCRIPTION_KIND } from './subscription/kind.ts';
 import { COLUMN_KIND, DEFAULT_KIND } from './table/columns/kind.ts';
 import { CONSTRAINT_KIND } from './table/constraints/kind.ts';
 import { INDEX_KIND } from './table/indexes/kind.ts';
@@ -79,4 +81,5 @@ export const KINDS: IntrospectedKinds = {
   extension: { ...EXTENSION_KIND, introspection: EXTENSION_INTROSPECTION },
   'extension member': { ...EXTENSION_MEMBER_KIND, introspection: NO_INTROSPECTION },
   role: { ...ROLE_KIND, introspection: ROLE_INTROSPECTION },
+  subscription: { ...SUBSCRIPTION_KIND, introspection: SUBSCRIPTION_INTROSPECTION },
 };

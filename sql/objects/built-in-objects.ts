@@ -34,7 +34,6 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'foreign data wrapper': { ...ABSENT, shown: 'foreign-data wrapper' },
   server: ABSENT,
   statistics: { ...ABSENT, shown: 'statistics object' },
-  subscription: ABSENT,
   'text search configuration': ABSENT,
   'text search dictionary': ABSENT,
   'text search parser': ABSENT,

@@ -36,6 +36,7 @@ import { findSearchObject } from './text-search/search-objects.ts';
 import { triggerAddress } from './trigger/trigger-changes.ts';
 import { typeToComment } from './type/user-types.ts';
 import { publicationAddress } from './publication/publications.ts';
+import { ownedSubscription } from './subscription/subscription-plans.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const text = statement.text === '' ? undefined : statement.text;
@@ -128,6 +129,10 @@ function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | und
     case 'cast': {
       const own = yield* requireRoutine(editor, objectType, { name: named, args });
       return ifOwned(addressOf(own), own);
+    }
+    case 'subscription': {
+      const found = yield* ownedSubscription(editor, yield* editor.rolesInTxn(), named.name);
+      return addressAt('subscription', found.oid);
     }
     case 'role': {
       const role = requireRole(editor, roles, { name: named.name, position });

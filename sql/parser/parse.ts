@@ -16,6 +16,7 @@ import { runToCompletion } from '../../src/base/work.ts';
 import type { LongList, ParserInput } from './grammar/long-lists.ts';
 import { findLongLists } from './grammar/long-lists.ts';
 import type { SqlToken } from './lexer/tokens.ts';
+import { withoutQuotedPassword } from '../errors/hidden-passwords.ts';
 
 let shared: Grammar | undefined;
 
@@ -35,6 +36,14 @@ export function parseStatements(text: string): ParsedStatement[] {
 
 /** A version of `parseStatements` that can yield. It reports its work in tokens. */
 export function* parseInParts(text: string): Work<ParsedStatement[]> {
+  try {
+    return yield* parseText(text);
+  } catch (error) {
+    throw withoutQuotedPassword(error, text);
+  }
+}
+
+function* parseText(text: string): Work<ParsedStatement[]> {
   const cutNames: string[] = [];
   const tokens = yield* scanInParts(text, (name, left) => {
     cutNames.push(`identifier "${name}" will be truncated to "${left}"`);

@@ -13,6 +13,7 @@ import type { SortedRows } from './sorted-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import type { BuiltTable } from './system-table-rows.ts';
 import { SystemTableRows } from './system-table-rows.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
 
 /**
  * A table that is not read again keeps an old snapshot in memory. It is dropped once descriptors of this total encoded
@@ -38,6 +39,11 @@ export class SystemCatalog {
     return found;
   }
 
+  /** Returns a table whose rows change without a schema change. It is not cached. */
+  withRows(tableId: number, rows: Iterable<SystemRow>): Steps<SortedRows> {
+    return this.#tables.builders.of(tableId, this.schema).withRows(rows);
+  }
+
   *#find(tableId: number): Steps<SortedRows> {
     const rows = yield* this.#tables.rows(tableId, this.schema);
     this.#rows.set(tableId, rows);
@@ -47,16 +53,16 @@ export class SystemCatalog {
 
 /** The most recently built contents of each system table in one database. The next version is derived from them. */
 export class LatestTables {
-  readonly #builders: SystemTables;
+  readonly builders: SystemTables;
   readonly #built = new Map<number, { readonly table: BuiltTable; readonly atBytes: number }>();
   #replacedBytes = 0;
 
   constructor(builders: SystemTables) {
-    this.#builders = builders;
+    this.builders = builders;
   }
 
   *rows(id: number, schema: SchemaSnapshot): Steps<SortedRows> {
-    const table = yield* this.#builders.of(id, schema).in(schema, this.#built.get(id)?.table);
+    const table = yield* this.builders.of(id, schema).in(schema, this.#built.get(id)?.table);
     this.#built.set(id, { table, atBytes: this.#replacedBytes });
     return table.rows;
   }

@@ -76,6 +76,12 @@ export class SystemTableRows {
     return { schema, rows: yield* this.#changed(rows, changes), parts: parts.with(changed) };
   }
 
+  /** Builds the table from rows that do not follow from the schema. */
+  withRows(rows: Iterable<SystemRow>): Steps<SortedRows> {
+    const encoded = this.#encode(0, rows);
+    return this.#changed(new SortedRows(), new Map(encoded.map((row) => [row.key, row])));
+  }
+
   #encoded(id: number, { origin, inputs, rows }: TablePart): EncodedPart {
     const known = this.#known.get(origin);
     if (known?.inputs.every((input, i) => input === inputs[i]) === true) return known;

@@ -13,7 +13,7 @@ import { nameEntriesOf } from '../catalog/namespaces.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { CatalogPart } from '../catalog/store/catalog-keys.ts';
-import { DatabaseKeys, FIRST_KEYS } from '../catalog/store/catalog-keys.ts';
+import { DatabaseKeys, FIRST_KEYS, SUBSCRIPTIONS_SPAN } from '../catalog/store/catalog-keys.ts';
 import type { NameEntry } from '../catalog/store/descriptor-codec.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { graphStateOf } from '../catalog/store/schema-version.ts';
@@ -37,6 +37,7 @@ export interface BackupCluster {
   readonly roles: RolesDescriptor;
   /** The comments on roles and databases. */
   readonly comments: readonly CatalogComment[];
+  readonly subscriptionRows: readonly KvRow[];
 }
 
 export class BackupDatabase {
@@ -80,6 +81,7 @@ type Reader = readonly [span: Span, read: (row: KvRow) => unknown];
 export function* readCluster(source: BackupSource): Steps<BackupCluster> {
   let roles = INITIAL_ROLES;
   const comments: CatalogComment[] = [];
+  const subscriptionRows: KvRow[] = [];
   const readRoles = ({ value }: KvRow): void => {
     const found = decodeDescriptor(value);
     if (found.kind === 'roles') roles = found;
@@ -87,8 +89,13 @@ export function* readCluster(source: BackupSource): Steps<BackupCluster> {
   yield* readAll(source, [
     [pointSpan(FIRST_KEYS.descriptor(ROLES_ID)), readRoles],
     [FIRST_KEYS.span('comments'), (row) => comments.push(decodeComment(row))],
+    [
+      SUBSCRIPTIONS_SPAN,
+      ({ key, value }) => subscriptionRows.push({ key, value: Buffer.from(value) }),
+    ],
   ]);
-  return { roles, comments: comments.filter(({ catalog }) => SHARED_CLASSES.has(catalog)) };
+  const shared = comments.filter(({ catalog }) => SHARED_CLASSES.has(catalog));
+  return { roles, comments: shared, subscriptionRows };
 }
 
 export function* readDatabases(

@@ -30,6 +30,9 @@ import {
 } from './restore-database.ts';
 import type { Restore, RestorePlan } from './restore-plan.ts';
 import { RoleMap } from './role-map.ts';
+import type { Subscription } from '../catalog/roles/subscriptions.ts';
+import { subscriptionsIn } from '../catalog/roles/subscriptions.ts';
+import { planSubscriptions } from './restore-subscriptions.ts';
 
 export function* planCluster(
   editor: SchemaEditor,
@@ -47,8 +50,14 @@ export function* planCluster(
   const role = (oid: number): number => oids.get(oid) ?? oid;
   yield* ids.reserve(sources.map(({ oid }) => oid));
   const contents = new Map<number, DatabaseContents>();
-  for (const source of sources)
-    contents.set(ids.of(source.oid), yield* planContents(editor, restore, source, map));
+  const subscriptions: Subscription[] = [];
+  for (const source of sources) {
+    const oid = ids.of(source.oid);
+    contents.set(oid, yield* planContents(editor, restore, source, map));
+    subscriptions.push(
+      ...(yield* planSubscriptions(editor, restore, { source, oid, live, roles: map })),
+    );
+  }
 
   const members = backup.members.map((each) => ({
     ...each,
@@ -83,6 +92,7 @@ export function* planCluster(
       const oid = ids.of(each.oid);
       return { ...each, oid, parts: oid === FIRST_DATABASE ? undefined : contents.get(oid)?.parts };
     }),
+    subscriptions,
     overloadedNames: overloadedNamesOf(live, backup),
   };
   return {
@@ -119,7 +129,8 @@ function* requireEmpty({ ports }: SchemaEditor, live: RolesDescriptor): Steps<vo
     const found =
       (row && decodeDescriptor(row.value)) ??
       schemas.find((schema) => schema.oid >= FIRST_OBJECT_ID) ??
-      (yield* catalog.extensions())[0];
+      (yield* catalog.extensions())[0] ??
+      subscriptionsIn(live, oid)[0];
     if (found !== undefined) throw notEmpty(`Database "${name}" contains "${found.name}".`);
   }
 }

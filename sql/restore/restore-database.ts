@@ -27,6 +27,8 @@ import type { Restore, RestorePlan, TableLoad } from './restore-plan.ts';
 import { EARLIER_TIME_HINT, noteUnfinishedIndexes } from './restore-plan.ts';
 import type { RoleMap } from './role-map.ts';
 import { rolesByName } from './role-map.ts';
+import { subscriptionsOf } from '../catalog/roles/subscriptions.ts';
+import { planSubscriptions, writeSubscriptionRows } from './restore-subscriptions.ts';
 
 /** The contents of a database, with the ids and roles of the target. */
 export interface DatabaseContents {
@@ -64,6 +66,7 @@ export function* planDatabase(
   checkNewDatabase(live, name);
   const roles = rolesByName(restore, live, user.oid);
   const contents = yield* planContents(editor, restore, source, roles);
+  const subscriptions = yield* planSubscriptions(editor, restore, { source, oid, live, roles });
   const owned = { ...roles.owned(ownedObject(cluster.roles, 'd', source.oid)), of: oid };
   return {
     tables: contents.tables,
@@ -77,6 +80,7 @@ export function* planDatabase(
         ...live,
         databases: [...databasesOf(live), { ...database, oid, name, parts: contents.parts }],
         objects: [...live.objects, owned],
+        subscriptions: [...subscriptionsOf(live), ...subscriptions],
         overloadedNames: overloadedNamesOf(live, cluster.roles),
       });
       yield* upgradeContents(editor, oid, contents);
@@ -115,10 +119,11 @@ export function* planContents(
 /** Writes the contents into the database `oid`, which is new or empty. */
 export function* writeContents(
   editor: SchemaEditor,
-  { ids }: Restore,
+  restore: Restore,
   oid: number,
   { source, descriptors }: DatabaseContents,
 ): Steps<void> {
+  const { ids } = restore;
   const { txn } = editor.ports;
   const catalog = editor.catalog.ofDatabase(oid);
   yield* writeDatabaseExists(txn, oid, true);
@@ -131,6 +136,7 @@ export function* writeContents(
     yield* catalog.writeExtension({ ...each, oid: ids.of(each.oid) });
   for (const each of source.comments)
     yield* catalog.writeComment({ ...each, object: ids.of(each.object) });
+  yield* writeSubscriptionRows(editor, restore, source);
   for (const descriptor of descriptors) {
     yield* writeCopy(editor, oid, descriptor);
     if (descriptor.kind !== 'sequence') continue;

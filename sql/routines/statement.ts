@@ -15,6 +15,7 @@ import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import type { Conflict } from './site.ts';
 import { TrackedVariables, Site } from './site.ts';
+import { hidePasswords } from '../../src/base/hide-passwords.ts';
 
 export interface Typed {
   readonly type: SqlType;
@@ -185,9 +186,9 @@ export function* inStatement<T>(steps: Steps<T>, text: string, before = 0): Step
 
 export function withStatement(error: SqlError, text: string, before = 0): SqlError {
   const { position, context } = error;
-  const own = text.slice(before);
+  const own = hidePasswords(text.slice(before));
   if (position !== undefined) {
-    const internal = { query: own, position: position - before };
+    const internal = { query: own, position: Math.min(position - before, own.length + 1) };
     return error.with({ position: undefined, internal });
   }
   const line = `SQL ${before === 0 ? 'statement' : 'expression'} "${own}"`;

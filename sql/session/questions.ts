@@ -18,6 +18,7 @@ import type {
   StatementStatsFilter,
 } from './stats/statement-stats.ts';
 import type { NodeStatusReport } from './session-api.ts';
+import type { RunnerReport } from './subscriptions/subscription-runner.ts';
 
 function question<Request extends object, Reply>(
   declared: PeerQuestion<Request, Reply>,
@@ -71,6 +72,12 @@ export const QUESTIONS = {
     kind: 'scans',
     since: 4,
     purpose: 'Report how often each table and index was scanned.',
+  }),
+  subscriptions: question<object, readonly RunnerReport[]>({
+    kind: 'subscriptions',
+    since: 4,
+    timeoutMs: 1500,
+    purpose: 'Report the progress of the subscriptions that the node runs.',
   }),
   readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
     kind: 'read sites',

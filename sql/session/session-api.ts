@@ -13,6 +13,7 @@ import type { SqlError } from '../errors/sql-error.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
@@ -350,6 +351,9 @@ export interface SessionFactory {
   applicant(user: string): MaybePromise<Applicant>;
   /** Opens a session. Fails with 3D000 for an unknown database, and with 57P03 while the cluster is not ready. */
   open(options: SessionOptions): Promise<Session>;
+  subscriptionStatus?(): readonly SubscriptionStatus[];
+  /** Hands the node's background work over to other nodes. Never rejects. */
+  drain?(): Promise<void>;
   /** Called at shutdown, after the clients are disconnected and while the node can still commit. Never rejects. */
   stop?(): Promise<void>;
 }

@@ -25,7 +25,7 @@ import { NodeMemory } from '../exec/node-memory.ts';
 import { RunQueue } from '../exec/run-queue.ts';
 import { WatchFeeds } from '../coord/watch/feed-registry.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { LeaderRunBackoff } from './run/row-program.ts';
 import { PeerPrograms } from './run/peer-programs.ts';
@@ -67,6 +67,9 @@ import { NO_SESSION } from './evaluation/no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
 import { SessionState } from './state/session-state.ts';
 import { answerPeers } from './activity/peer-sessions.ts';
+import type { NodeId } from '../../src/base/ids.ts';
+import { SubscriptionScheduler } from './subscriptions/subscription-scheduler.ts';
+import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -98,6 +101,8 @@ export interface SessionFactoryOptions {
 export class SqlSessionFactory implements SessionFactory {
   /** The service that expires leases. The host must start it, and `stop` stops it. */
   readonly coord: CoordService;
+  /** Runs subscriptions on this node. The host must start it, and `stop` stops it. */
+  readonly subscriptions: SubscriptionScheduler;
   readonly #databases: NodeDatabases;
   /** The state of the first database. */
   readonly #shared: SharedState;
@@ -121,6 +126,7 @@ export class SqlSessionFactory implements SessionFactory {
       scratch: options.scratch,
       backups: options.backups,
       publishers: options.publishers,
+      subscriptions: { reportsOf: (node: NodeId) => this.subscriptions.reportsOf(node) },
       callRunner: options.callRunner,
       memory,
       cacheMemory,
@@ -164,7 +170,13 @@ export class SqlSessionFactory implements SessionFactory {
       ...ofNode,
     }));
     this.#shared = this.#databases.first;
-    this.#databases.onNewRoles = (roles) => this.coord.onRoles(roles);
+    this.subscriptions = new SubscriptionScheduler(this.#shared, () =>
+      Promise.reject(notSupported('this release cannot apply the changes of a subscription')),
+    );
+    this.#databases.onNewRoles = (roles) => {
+      this.coord.onRoles(roles);
+      this.subscriptions.onRoles(roles);
+    };
     const invalidations = new CatalogInvalidator(kv, () => this.#databases.caches());
     kv.onSchemaChange((table) => invalidations.invalidate(table));
     answerPeers(this.#shared);
@@ -190,10 +202,19 @@ export class SqlSessionFactory implements SessionFactory {
     return this.#shared.reserves.releaseAll();
   }
 
-  stop(): Promise<void> {
+  subscriptionStatus(): readonly SubscriptionStatus[] {
+    return this.subscriptions.status();
+  }
+
+  drain(): Promise<void> {
+    return this.subscriptions.drain();
+  }
+
+  async stop(): Promise<void> {
+    const stopped = this.subscriptions.stop();
     this.coord.stop();
     this.#shared.watchFeeds.close();
-    return this.#shared.reserves.stop();
+    await Promise.all([stopped, this.#shared.reserves.stop()]);
   }
 
   /** Returns the catalog of etcd's keys in the database with this name. */

@@ -73,6 +73,7 @@ import { RoutineRunner } from './routines/routine-runner.ts';
 import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
 import type { SessionState } from './state/session-state.ts';
+import { hidePasswords } from '../../src/base/hide-passwords.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -134,7 +135,7 @@ export class QuorateSession implements Session {
     const inBlock =
       block?.isFailed === true ? 'idle in transaction (aborted)' : 'idle in transaction';
     return {
-      query,
+      query: hidePasswords(query),
       startedMs,
       queryMs: time.statementMs,
       transactionMs: block?.startMs,

@@ -293,6 +293,28 @@ tests:
           - labels: '{condition="clock-offset",severity="warning",instance="a",node="2"}'
             value: 1
 
+  - name: subscriptions are stopped, retrying and behind
+    interval: 30s
+    input_series:
+      - series: quorate_subscription_info{job="q",instance="a",database="d",subscription="s",state="stopped"}
+        values: 1+0x40
+      - series: quorate_subscription_info{job="q",instance="b",database="d",subscription="s",state="stopped"}
+        values: 1+0x40
+      - series: quorate_subscription_info{job="q",instance="a",database="d",subscription="r",state="retrying"}
+        values: 1+0x40
+      - series: quorate_subscription_lag_seconds{job="q",instance="a",database="d",subscription="l"}
+        values: 0+30x40
+    promql_expr_test:
+      - expr: count by (condition, severity, subscription) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{condition="subscription-stopped",severity="warning",subscription="s"}'
+            value: 1
+          - labels: '{condition="subscription-retrying",severity="warning",subscription="r"}'
+            value: 1
+          - labels: '{condition="subscription-behind",severity="warning",subscription="l"}'
+            value: 1
+
   - name: a continuous backup is stuck
     interval: 30s
     input_series:

@@ -34,3 +34,17 @@ export interface Subscription {
 export function subscriptionsOf({ subscriptions = [] }: RolesDescriptor): readonly Subscription[] {
   return subscriptions;
 }
+
+export function subscriptionsIn(roles: RolesDescriptor, database: number): readonly Subscription[] {
+  return subscriptionsOf(roles).filter((each) => each.database === database);
+}
+
+export function subscriptionWithOid(roles: RolesDescriptor, oid: number): Subscription | undefined {
+  return subscriptionsOf(roles).find((each) => each.oid === oid);
+}
+
+/** Adds a subscription, or replaces the one with its OID. */
+export function withSubscription(roles: RolesDescriptor, changed: Subscription): RolesDescriptor {
+  const others = subscriptionsOf(roles).filter(({ oid }) => oid !== changed.oid);
+  return { ...roles, subscriptions: [...others, changed].sort((a, b) => a.oid - b.oid) };
+}

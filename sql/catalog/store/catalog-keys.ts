@@ -37,6 +37,7 @@ export const GARBAGE_SPAN: Span = prefixSpan((ROOT + 'g') as Key);
 export const BUILD_SPAN: Span = prefixSpan((ROOT + 'b') as Key);
 export const LOAD_SPAN: Span = prefixSpan((ROOT + 'l') as Key);
 export const MAINTENANCE_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
+export const SUBSCRIPTIONS_SPAN: Span = prefixSpan((ROOT + 'S') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
 export const READ_SITES_KEY = (ROOT + 'r') as Key;
 
@@ -191,7 +192,7 @@ export function statisticsKey(tableId: number): Key {
 }
 
 export function subscriptionKey(oid: number): Key {
-  return (ROOT + 'S' + encodeId(oid)) as Key;
+  return (SUBSCRIPTIONS_SPAN.start + encodeId(oid)) as Key;
 }
 
 function binary(text: string): string {

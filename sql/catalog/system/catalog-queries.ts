@@ -1,6 +1,7 @@
 /** The queries behind the views of pg_catalog. A view column that is not listed here is NULL. */
 import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import type { ViewQuery } from './view-query.ts';
+import { SUBSCRIPTION_QUERIES } from './subscription-queries.ts';
 
 const USER_SCHEMA = `n.nspname NOT IN ('pg_catalog', 'information_schema')`;
 const NAMED_CLASS =
@@ -126,6 +127,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
   pg_stat_queries: allOf('pg_stat_get_queries'),
   pg_stat_index_suggestions: allOf('pg_stat_get_index_suggestions'),
   pg_stat_query_nodes: allOf('pg_stat_get_query_nodes'),
+  ...SUBSCRIPTION_QUERIES,
   pg_timezone_abbrevs: allOf('pg_timezone_abbrevs'),
   pg_timezone_names: allOf('pg_timezone_names'),
   pg_stat_activity: {

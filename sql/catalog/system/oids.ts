@@ -32,6 +32,7 @@ export const CLASS = {
   publishedSchema: 6237,
   defaultAcl: 826,
   role: 1260,
+  subscription: 6100,
 } as const;
 
 type ClassWord = Descriptor['kind'] | RoutineDescriptor['word'];

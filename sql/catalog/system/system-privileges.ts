@@ -1,7 +1,9 @@
 /** Privileges on the system catalogs. Every role may read them, except for those that hold sensitive data. */
 import type { RelationDescriptor } from '../descriptors.ts';
 import type { RolePrivileges } from '../roles/role-privileges.ts';
-import { READ_ALL_DATA, READ_ALL_STATS } from '../roles/roles-descriptor.ts';
+import { BOOTSTRAP, READ_ALL_DATA, READ_ALL_STATS } from '../roles/roles-descriptor.ts';
+import type { Acl } from '../roles/acl.ts';
+import { PUBLIC } from '../roles/acl.ts';
 
 const SECRET: ReadonlySet<string> = new Set([
   'pg_authid',
@@ -14,7 +16,6 @@ const SECRET: ReadonlySet<string> = new Set([
   'pg_replication_origin_status',
   'pg_statistic',
   'pg_statistic_ext_data',
-  'pg_subscription',
   'pg_user_mapping',
 ]);
 const OF_STATISTICS: ReadonlySet<string> = new Set([
@@ -33,7 +34,14 @@ export function systemPrivileges(
   if (privileges.isSuperuser) return 'arwdDxt';
   if (schema !== 'pg_catalog') return 'r';
   if (name === 'pg_settings') return 'rw';
+  if (name === 'pg_subscription') return '';
   if (SECRET.has(name)) return privileges.hasPrivilegesOf(READ_ALL_DATA) ? 'r' : '';
   if (OF_STATISTICS.has(name)) return privileges.hasPrivilegesOf(READ_ALL_STATS) ? 'r' : '';
   return 'r';
+}
+
+/** Returns the ACL of a system table's column. Every role may read `pg_subscription`, except its connection strings. */
+export function systemColumnAcl(table: string, column: string): Acl | undefined {
+  if (table !== 'pg_subscription' || column === 'subconninfo') return undefined;
+  return [{ grantee: PUBLIC, grantor: BOOTSTRAP, privileges: 'r', options: '' }];
 }

@@ -3,7 +3,7 @@
  * system tables like any other table, including index access, and expand system views like any other view. A view
  * without a query is represented as an empty table.
  */
-import { serverSetColumns } from '../../functions/system/server-sets.ts';
+import { SUBSCRIPTION_COLUMNS, serverSetColumns } from '../../functions/system/server-sets.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
 import type { TableDescriptor, ViewDescriptor } from '../descriptors.ts';
@@ -16,6 +16,7 @@ import { INFORMATION_QUERIES } from './information-queries.ts';
 import type { ViewQuery } from './view-query.ts';
 import { viewSql } from './view-query.ts';
 import { TEMPORARY_SCHEMA } from '../temporary/temporary-ids.ts';
+import { systemColumnAcl } from './system-privileges.ts';
 
 export type SystemRelation = TableDescriptor | ViewDescriptor;
 
@@ -29,6 +30,7 @@ interface Listed {
 
 /** The views that Quorate adds to PostgreSQL's. */
 const OWN_VIEWS: readonly Listed[] = [
+  { name: 'quorate_subscriptions', oid: 12950, columns: SUBSCRIPTION_COLUMNS.join(' ') },
   {
     name: 'pg_stat_conflicts',
     oid: 12900,
@@ -149,5 +151,10 @@ function tableOf({ schema, listed }: Definition): TableDescriptor {
       builder.addIndex({ name, isUnique: kind === 'unique', columns, isConstraint: false, oid });
     }
   }
-  return builder.finish();
+  const table = builder.finish();
+  const columns = table.columns.map((column) => {
+    const acl = systemColumnAcl(table.name, column.name);
+    return acl === undefined ? column : { ...column, acl };
+  });
+  return { ...table, columns };
 }

@@ -26,6 +26,11 @@ const IO_AND_JIT_COLUMNS = `shared_blks_hit:int8 shared_blks_read:int8 shared_bl
 const RUN_COLUMNS =
   `calls:int8 failures:int8 total_time:float8 p50_time:float8 p95_time:float8 p99_time:float8
   max_time:float8 rows:int8 rows_read:int8`.split(/\s+/);
+/** The columns of the view `quorate_subscriptions`. */
+export const SUBSCRIPTION_COLUMNS: readonly string[] =
+  `name:name state:text node:int4 applied_lsn:pg_lsn lag:interval tables:int4 tables_copied:int4 rows_copied:int8
+  error:text error_hint:text error_lsn:pg_lsn`.split(/\s+/);
+
 /** Columns of pg_stat_statements that are always 0. */
 export const UNTRACKED_COLUMNS: readonly string[] =
   `${PLANNING_COLUMNS} ${IO_AND_JIT_COLUMNS}`.split(/\s+/);
@@ -83,6 +88,10 @@ pg_stat_get_query_nodes
   node_id:int4 state:text evictions:int8 stats_reset:timestamptz
 pg_stat_get_scans
   relid:oid scans:int8 index_scans:int8 last_scan:timestamptz counted_since:timestamptz
+pg_stat_get_subscriptions
+  subid:oid subdbid:oid is_in_current_database:bool ${SUBSCRIPTION_COLUMNS.join(' ')} is_connected:bool received_lsn:pg_lsn
+  last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn
+  latest_end_time:timestamptz apply_error_count:int8 sync_error_count:int8
 pg_stat_get_table_upkeep
   relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
   analyze_count:int8 autoanalyze_count:int8

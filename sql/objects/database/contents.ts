@@ -26,7 +26,7 @@ import {
 } from '../../catalog/store/descriptor-codec.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { SHARED_CLASSES } from '../../catalog/system/oids.ts';
+import { CLASS, SHARED_CLASSES } from '../../catalog/system/oids.ts';
 import { rowsIn, writeOwningDatabase } from '../../catalog/store/txn-catalog.ts';
 import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
 import type { IdMap, ObjectKinds } from '../../ddl/object-kind.ts';
@@ -223,7 +223,7 @@ function* copyCatalog({ editor, ids, from, to }: Copy): Steps<void> {
   for (const { key, value } of yield* rowsIn(txn, from.span('comments'))) {
     yield* editor.ports.yieldIfDue();
     const [catalog = 0, before = 0] = from.idsOf(key);
-    if (SHARED_CLASSES.has(catalog)) continue;
+    if (SHARED_CLASSES.has(catalog) || catalog === CLASS.subscription) continue;
     const object = ids(before);
     const text = Buffer.from(value).toString('utf8').replace(` ${before} `, ` ${object} `);
     yield* wait(txn.put(to.comment(catalog, object), Buffer.from(text, 'utf8'), undefined));

@@ -36,6 +36,7 @@ import { changedSettings } from '../role/role-settings.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { copyContents, dropContents } from './contents.ts';
 import { DatabaseOptions } from './options.ts';
+import { subscriptionsIn } from '../../catalog/roles/subscriptions.ts';
 
 /** Databases are limited because they are all stored in the roles descriptor. */
 const DATABASES_MAX = 1000;
@@ -168,11 +169,21 @@ function checkDropDatabase(
   if (database.oid === editor.ports.catalog.database) {
     throw new SqlError(SQLSTATE.OBJECT_IN_USE, 'cannot drop the currently open database');
   }
+  requireNoSubscriptions(roles, database);
   if (database.oid !== FIRST_DATABASE) return database;
   throw notSupported(
     `database "${name}" cannot be dropped`,
     'Drop the schemas in the database instead.',
   );
+}
+
+function requireNoSubscriptions(roles: RolesDescriptor, { oid, name }: Database): void {
+  const count = subscriptionsIn(roles, oid).length;
+  if (count === 0) return;
+  const message = `database "${name}" is being used by logical replication subscription`;
+  throw new SqlError(SQLSTATE.OBJECT_IN_USE, message, {
+    detail: count === 1 ? 'There is 1 subscription.' : `There are ${count} subscriptions.`,
+  });
 }
 
 function* alterDatabase(

@@ -13,7 +13,7 @@ import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
 import { ofNonRelations, ofRoles, ofSchema } from '../../pg-catalog/row-sources.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
-import { roleUses } from './role-uses.ts';
+import { isClusterWide, roleUses } from './role-uses.ts';
 
 export const ROLE_INTROSPECTION: Introspection = {
   rows: {
@@ -90,7 +90,7 @@ const USES = { owner: 'o', privileges: 'a', policy: 'r' } as const;
 function* roleDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const { at, role, type } of roleUses(schema)) {
     const [classid, objid, objsubid = 0] = at;
-    const dbid = classid === CLASS.database ? 0 : describedDatabase(schema.roles);
+    const dbid = isClusterWide(at) ? 0 : describedDatabase(schema.roles);
     yield {
       dbid,
       classid,

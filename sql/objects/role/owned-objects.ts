@@ -22,6 +22,7 @@ import { withObject, withObjectOwner } from './owners.ts';
 import { requireRole } from '../../ddl/role-names.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
 import { checkPublicationOwner } from '../publication/publications.ts';
+import { reassignSubscriptions } from '../subscription/subscription-changes.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -83,7 +84,7 @@ function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
       throw denied('permission denied to change owner of database');
     roles = withObjectOwner(roles, object.kind, object.of, to.oid);
   }
-  yield* editor.writeRoles(roles);
+  yield* editor.writeRoles(yield* reassignSubscriptions(editor, roles, { from, to }));
 }
 
 function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {

@@ -20,6 +20,7 @@ import { describeObject, kindAt, kindOfDescriptor } from '../../ddl/object-kind.
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { displayName, typeOfOid } from '../../types/type-registry.ts';
 import { rolesOfOwned } from '../role-references.ts';
+import { subscriptionsOf } from '../../catalog/roles/subscriptions.ts';
 
 interface RoleUse {
   readonly at: CatalogAddress;
@@ -72,10 +73,15 @@ export function* usesElsewhere(
   for (const { oid, name } of databasesOf(roles)) {
     if (oid === catalog.database) continue;
     const uses = yield* usesOfRole(editor, rolesIn(roles, oid), role, catalog.ofDatabase(oid));
-    const count = uses.filter((use) => use.at[0] !== CLASS.database).length;
+    const count = uses.filter(({ at }) => !isClusterWide(at)).length;
     if (count > 0) lines.push(`${count} ${count === 1 ? 'object' : 'objects'} in database ${name}`);
   }
   return lines;
+}
+
+/** Checks whether an object is listed in a catalog that all databases share. */
+export function isClusterWide([classId]: CatalogAddress): boolean {
+  return classId === CLASS.database || classId === CLASS.subscription;
 }
 
 /** Yields all dependencies on roles, except on predefined roles, which can never be dropped. */
@@ -100,6 +106,8 @@ function* allUses(sources: UseSources): Iterable<RoleUse> {
     const place = placeOf(sources, object);
     if (place !== undefined) for (const each of rolesOfOwned(object)) yield { ...place, ...each };
   }
+  for (const { oid, name, owner: role } of subscriptionsOf(roles))
+    yield { at: [CLASS.subscription, oid], what: `subscription ${name}`, role, type: 'owner' };
   for (const { oid, role, schema, kind, acl } of roles.defaults) {
     const name = roles.roles.find((each) => each.oid === role)?.name ?? '';
     const where = schema === undefined ? '' : ` in schema ${schema}`;

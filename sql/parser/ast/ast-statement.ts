@@ -42,6 +42,7 @@ import type { DatabaseStatement } from './ast-databases.ts';
 import type { Call, Do, RoutineStatement } from './ast-routine.ts';
 import type { TextSearchStatement } from './ast-search.ts';
 import type { RestoreStatement } from './ast-restore.ts';
+import type { SubscriptionStatement } from './ast-subscriptions.ts';
 
 export type Statement =
   | Query
@@ -110,6 +111,7 @@ export type Statement =
   | Do
   | Call
   | DatabaseStatement
+  | SubscriptionStatement
   | RestoreStatement
   | Unsupported;
 

@@ -26,6 +26,7 @@ import { routineGrammar } from './schema/routine.ts';
 import { schemaGrammar } from './schema/schemas.ts';
 import { sequenceGrammar } from './schema/sequences.ts';
 import { statisticsGrammar } from './schema/statistics.ts';
+import { subscriptionGrammar } from './schema/subscriptions.ts';
 import { textSearchGrammar } from './schema/text-search.ts';
 import { triggerGrammar } from './schema/trigger.ts';
 import { typeGrammar } from './schema/types.ts';
@@ -56,6 +57,7 @@ export const STATEMENT_MODULES: readonly GrammarModule[] = [
   restoreGrammar,
   sessionGrammar,
   statisticsGrammar,
+  subscriptionGrammar,
   textSearchGrammar,
   triggerGrammar,
   typeGrammar,

@@ -64,7 +64,6 @@ export function unsupportedGrammar($: Parser) {
         { ALT: () => valueOf($.CONSUME(K.operator)) },
         { ALT: () => valueOf($.CONSUME(K.rule)) },
         { ALT: () => valueOf($.CONSUME(K.server)) },
-        { ALT: () => valueOf($.CONSUME(K.subscription)) },
         { ALT: () => valueOf($.CONSUME(K.system)) },
         { ALT: () => valueOf($.CONSUME(K.tablespace)) },
         { ALT: () => valueOf($.CONSUME(K.transform)) },
@@ -93,7 +92,6 @@ export function unsupportedGrammar($: Parser) {
 const NONEXISTENT_OBJECT_TYPES: ReadonlySet<string> = new Set([
   'rule',
   'server',
-  'subscription',
   'foreign table',
   'event trigger',
 ]);

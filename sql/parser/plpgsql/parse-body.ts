@@ -21,6 +21,7 @@ import type { EnclosingRoutine } from './commands.ts';
 import { readCommand, readCursorCall, readDynamic, readSqlState } from './commands.ts';
 import { readDeclarations } from './declarations.ts';
 import { findVariable, withName } from './names.ts';
+import { withoutQuotedPassword } from '../../errors/hidden-passwords.ts';
 
 const ENDS = new Set(['end', 'else', 'elsif', 'elseif', 'when', 'exception', '']);
 /**
@@ -30,7 +31,11 @@ const ENDS = new Set(['end', 'else', 'elsif', 'elseif', 'when', 'exception', '']
 const CASE_OPERAND = '__Case__Variable__';
 
 export function parseBody(text: string, surroundings: EnclosingRoutine): Body {
-  return new BodyParser(text, surroundings).body();
+  try {
+    return new BodyParser(text, surroundings).body();
+  } catch (error) {
+    throw withoutQuotedPassword(error, text);
+  }
 }
 
 class BodyParser {

@@ -9,7 +9,7 @@
 import { asBuffer } from '../../../src/base/bytes.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import { encodeId } from '../../../src/base/kv/keyspace.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -21,7 +21,22 @@ export interface Claim {
   readonly node: NodeId;
   /** Unique for each run of a worker. */
   readonly token: string;
+  /** The error that has stopped the subscription. No worker has this claim's token, and no node takes the claim. */
+  readonly stop?: WorkerError | undefined;
 }
+
+export interface WorkerError {
+  readonly sqlState: string;
+  /** The message with its detail and context. It and the hint can contain values of rows. */
+  readonly text: string;
+  readonly hint: string | undefined;
+  readonly table: string | undefined;
+  /** The commit record of the source transaction that has failed. */
+  readonly lsn: bigint | undefined;
+}
+
+/** The number of errors while applying changes, and during initial copies. */
+type ErrorCounts = Readonly<Record<'apply' | 'sync', number>>;
 
 export interface Progress {
   /** Every source transaction whose commit record lies below this position is committed here. 0 at first. */
@@ -43,7 +58,8 @@ export class ClaimLost extends Error {
   override readonly name = 'ClaimLost';
 }
 
-const TAGS = { claim: 'c', progress: 'p', tables: 't' } as const;
+const TAGS = { claim: 'c', progress: 'p', errors: 'e', tables: 't' } as const;
+const NO_PROGRESS: Progress = { appliedLsn: 0n };
 
 /** Reads and writes the rows of one subscription, in the caller's transaction. */
 export class SubscriptionRows {
@@ -61,12 +77,42 @@ export class SubscriptionRows {
     const keys = [this.#key('claim'), this.#key('progress')];
     const [claim, progress] = yield* wait(txn.getMany(keys, undefined));
     requireToken(claim, token);
-    return decode<Progress>(progress) ?? { appliedLsn: 0n };
+    return decode<Progress>(progress) ?? NO_PROGRESS;
   }
 
   /** Like `readAsWorker`, for a transaction that must not conflict with those that advance the progress. */
   *requireClaim(txn: KvTxn, token: string): Steps<void> {
     requireToken(yield* wait(txn.get(this.#key('claim'), undefined)), token);
+  }
+
+  /** Reads the claims of several subscriptions in one request. */
+  static *claims(txn: KvTxn, oids: readonly number[]): Steps<(Claim | undefined)[]> {
+    const keys = oids.map((oid) => new SubscriptionRows(oid).#key('claim'));
+    return (yield* wait(txn.getMany(keys, undefined))).map(decode<Claim>);
+  }
+
+  *claim(txn: KvTxn): Steps<Claim | undefined> {
+    return decode<Claim>(yield* wait(txn.get(this.#key('claim'), undefined)));
+  }
+
+  writeClaim(txn: KvTxn, claim: Claim | undefined): Steps<void> {
+    const key = this.#key('claim');
+    return wait(claim ? txn.put(key, encode(claim), undefined) : txn.delete(key, undefined));
+  }
+
+  *errorCounts(txn: KvTxn): Steps<ErrorCounts> {
+    const stored = yield* wait(txn.get(this.#key('errors'), undefined));
+    return decode<ErrorCounts>(stored) ?? { apply: 0, sync: 0 };
+  }
+
+  *countError(txn: KvTxn, kind: keyof ErrorCounts): Steps<void> {
+    const before = yield* this.errorCounts(txn);
+    const after = { ...before, [kind]: before[kind] + 1 };
+    yield* wait(txn.put(this.#key('errors'), encode(after), undefined));
+  }
+
+  *progress(txn: KvTxn): Steps<Progress> {
+    return decode<Progress>(yield* wait(txn.get(this.#key('progress'), undefined))) ?? NO_PROGRESS;
   }
 
   writeProgress(txn: KvTxn, progress: Progress): Steps<void> {
@@ -81,6 +127,26 @@ export class SubscriptionRows {
 
   writeTable(txn: KvTxn, table: SubscribedTable): Steps<void> {
     return wait(txn.put(this.#key('tables', encodeId(table.tableId)), encode(table), undefined));
+  }
+
+  removeTable(txn: KvTxn, tableId: number): Steps<void> {
+    return wait(txn.delete(this.#key('tables', encodeId(tableId)), undefined));
+  }
+
+  *removeAll(txn: KvTxn): Steps<void> {
+    for (const { tableId } of yield* this.tables(txn)) yield* this.removeTable(txn, tableId);
+    for (const tag of ['claim', 'progress', 'errors'] as const)
+      yield* wait(txn.delete(this.#key(tag), undefined));
+  }
+
+  /** Decodes this subscription's part of the rows of a backup. */
+  foundIn(rows: readonly KvRow[]): { progress: Progress; tables: SubscribedTable[] } {
+    const valuesOf = (tag: keyof typeof TAGS): Uint8Array[] =>
+      rows.flatMap(({ key, value }) => (key.startsWith(this.#key(tag)) ? [value] : []));
+    return {
+      progress: decode<Progress>(valuesOf('progress')[0]) ?? NO_PROGRESS,
+      tables: valuesOf('tables').flatMap((value) => decode<SubscribedTable>(value) ?? []),
+    };
   }
 
   #key(tag: keyof typeof TAGS, rest = ''): Key {
@@ -99,7 +165,7 @@ function encode(row: object): Uint8Array {
   return Buffer.from(JSON.stringify(row, replace));
 }
 
-// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the key determines the type of its value
+// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the key determines the type
 function decode<T>(bytes: Uint8Array | undefined): T | undefined {
   const revive = (_key: string, value: unknown): unknown =>
     typeof value === 'object' && value !== null && 'bigint' in value

@@ -23,7 +23,7 @@ export interface SubscriptionRun {
 
 /** What only the running worker knows. Times are Unix milliseconds. */
 export interface WorkerStatus {
-  /** Leaving `connecting` resets the back-off and clears the error of the previous attempt. */
+  /** Leaving `connecting` clears the error of the previous attempt. */
   phase: 'connecting' | 'copying' | 'streaming' | 'waiting';
   /** The rows that the initial copy has read, and that no committed `SubscribedTable.rowsCopied` includes yet. */
   rowsCopying: number;
@@ -45,7 +45,7 @@ export interface WorkerStatus {
 /** An error that a retry cannot fix, such as a conflict or a missing column. */
 export class SubscriptionStopped extends Error {
   override readonly name = 'SubscriptionStopped';
-  /** Only superusers see its message and detail, which name the row. The log gets its SQLSTATE and object names. */
+  /** Its message and detail name the row. Other roles than superusers see only its SQLSTATE and its table. */
   readonly error: SqlError;
   /** The commit record of the source transaction that failed, for SKIP. Undefined outside a source transaction. */
   readonly lsn: bigint | undefined;

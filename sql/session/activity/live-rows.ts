@@ -57,6 +57,7 @@ import { INT8, OID } from '../../types/sql-type.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { catalogProblemRows } from '../catalog-check.ts';
 import { indexSuggestionRows } from '../stats/index-suggestion-rows.ts';
+import { subscriptionStateRows } from '../subscriptions/subscription-views.ts';
 
 type ServerRows = (
   ctx: SessionContext,
@@ -320,6 +321,7 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_query_nodes: queryNodeRows,
   pg_stat_get_scans: scanRows,
+  pg_stat_get_subscriptions: (ctx) => run(subscriptionStateRows(ctx)),
   pg_stat_get_table_upkeep: maintenanceRows,
   pg_stat_reset_conflicts: (ctx) => {
     requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);

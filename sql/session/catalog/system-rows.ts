@@ -11,8 +11,10 @@ import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
+import { subscribedTableRows } from '../subscriptions/subscription-views.ts';
 
 const PG_STATISTIC = 2619;
+const PG_SUBSCRIPTION_REL = 6102;
 const NO_ROWS = new SortedRows([]);
 
 export function* systemCatalog(
@@ -39,6 +41,11 @@ export function openSystemRows(
   const find = (): MaybePromise<SystemCatalog> =>
     run(then === undefined ? systemCatalog(ctx) : ctx.shared.systemCatalogs.seenBy(then));
   let catalog: MaybePromise<SystemCatalog> | undefined;
+  let subscribed: MaybePromise<SortedRows> | undefined;
+  const rowsOf = (found: SystemCatalog, tableId: number): MaybePromise<SortedRows> =>
+    tableId === PG_SUBSCRIPTION_REL
+      ? (subscribed ??= run(subscribedTables(ctx, found)))
+      : found.rows(tableId);
   const use = <T>(
     table: TableFence | undefined,
     read: (rows: SortedRows) => MaybePromise<T>,
@@ -48,7 +55,7 @@ export function openSystemRows(
     const isPast = then !== undefined || ctx.block?.asOf !== undefined;
     if (isPast && tableId === PG_STATISTIC && ctx.clientPrivileges !== undefined)
       return read(NO_ROWS);
-    const rows = thenMaybe((catalog ??= find()), (found) => found.rows(tableId));
+    const rows = thenMaybe((catalog ??= find()), (found) => rowsOf(found, tableId));
     return thenMaybe(rows, read);
   };
   return {
@@ -62,4 +69,9 @@ export function openSystemRows(
       };
     },
   };
+}
+
+function* subscribedTables(ctx: CatalogContext, catalog: SystemCatalog): Steps<SortedRows> {
+  const rows = yield* subscribedTableRows(ctx, catalog.schema);
+  return yield* catalog.withRows(PG_SUBSCRIPTION_REL, rows);
 }

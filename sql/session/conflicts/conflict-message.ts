@@ -27,6 +27,7 @@ import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from '
 import { replayFailureOf } from './replay-failure.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { newestIn } from '../../catalog/store/txn-catalog.ts';
+import { hidePasswords, mayContainPassword } from '../../../src/base/hide-passwords.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;
@@ -157,6 +158,7 @@ function shownText(
   { shared }: SessionWith<'shared.statementCounts'>,
   { text }: BlockStatement,
 ): string {
+  if (mayContainPassword(text)) return hidePasswords(text.trim());
   return /\bpassword\b/i.test(text) ? shared.statementCounts.names.ofText(text).text : text.trim();
 }
 

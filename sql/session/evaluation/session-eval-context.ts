@@ -53,6 +53,7 @@ import { liveBytesOf } from '../stats/span-sizes.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
+import { hidePasswords } from '../../../src/base/hide-passwords.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -307,7 +308,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get queryText(): string {
-    return this.#ctx.query;
+    return hidePasswords(this.#ctx.query);
   }
 
   get backendPid(): number {

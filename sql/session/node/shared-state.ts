@@ -31,6 +31,8 @@ import type { StatementStats } from '../stats/statement-stats.ts';
 import type { CacheMemory } from '../run/cache-memory.ts';
 import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../activity/known-session.ts';
+import type { NodeId } from '../../../src/base/ids.ts';
+import type { RunnerReport } from '../subscriptions/subscription-runner.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
@@ -76,6 +78,10 @@ export interface SharedState {
   readonly scratch: ScratchFiles | undefined;
   readonly backups: Backups | undefined;
   readonly publishers: Publishers | undefined;
+  readonly subscriptions: {
+    /** Returns what a node says about the subscriptions that it runs, or undefined if it does not answer. */
+    reportsOf(node: NodeId): Promise<readonly RunnerReport[] | undefined>;
+  };
   readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
   readonly runQueue: RunQueue;

@@ -29,6 +29,7 @@ import { bindCacheable, planCacheable } from './cached-bindings.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { reportExtraCheck } from '../../routines/language-options.ts';
 import { isReg, withNames } from '../../binder/named-oids.ts';
+import { hidePasswords } from '../../../src/base/hide-passwords.ts';
 
 type CallSource = Pick<Job, 'text' | 'prepared' | 'variables'>;
 
@@ -161,5 +162,7 @@ function placedInBody(error: unknown, text: string, body: string): unknown {
   if (!(error instanceof SqlError) || error.position === undefined) return error;
   const offset = text.lastIndexOf(body);
   if (offset >= 0) return error.within(text, offset);
-  return error.with({ position: undefined, internal: { query: body, position: error.position } });
+  const query = hidePasswords(body);
+  const internal = { query, position: Math.min(error.position, query.length + 1) };
+  return error.with({ position: undefined, internal });
 }

@@ -1,11 +1,9 @@
 /** The session's part of RESTORE: the checks of where and by whom it may run, its transactions and its result. */
 import { must } from '../../../src/base/assert.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { SqlError } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';
 import type { RestoreStatement } from '../../parser/ast/ast-restore.ts';
 import type { RestorePorts } from '../../restore/restore.ts';
@@ -23,13 +21,10 @@ import { microsOfTimestamp } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { BackupOptions, requireBackups } from './backup-access.ts';
 import { insideTransactionBlock } from './block-checks.ts';
-import { runSchemaChange } from './schema-changes.ts';
+import { runInOwnTransaction } from './schema-changes.ts';
 import { ROWS_PER_OBJECT } from './session-editor.ts';
-import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 
 const TAG = 'RESTORE';
-/** How often a catalog transaction of a restore is tried. Failing it means loading all rows again. */
-const TRIES_MAX = 20;
 
 const COLUMNS: readonly ResultColumn[] = [
   { name: 'restored_to', type: TIMESTAMPTZ, tableId: 0, columnNumber: 0 },
@@ -110,7 +105,7 @@ export function* runRestore(
   }
 }
 
-function* inTransaction(
+function inTransaction(
   ctx: SessionContext,
   job: Job,
   mode: RunMode,
@@ -121,15 +116,5 @@ function* inTransaction(
     requireBackups(ctx, TAG);
     return work(editor);
   };
-  for (let tries = 1; ; tries++) {
-    ctx.beginBlock(false, { txnMaxBytes: Infinity });
-    try {
-      yield* runSchemaChange(ctx, job, mode, { tag: TAG, apply, allowsParameters: true });
-      return yield* commitBlock(ctx);
-    } catch (error) {
-      yield* rollBackAndWait(ctx);
-      const isKnown = error instanceof KvError || error instanceof SqlError;
-      if (!isKnown || error.retry === 'never' || tries >= TRIES_MAX) throw error;
-    }
-  }
+  return runInOwnTransaction(ctx, job, mode, { tag: TAG, apply, allowsParameters: true });
 }

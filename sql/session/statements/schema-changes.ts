@@ -16,6 +16,8 @@ import { requireNoTransactionBlock } from './block-checks.ts';
 import { completeIndex } from './index-completion.ts';
 import { makeEditor } from './session-editor.ts';
 import { updateWriteRefusals } from '../../objects/publication/write-refusals.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 
 interface SchemaChange {
   readonly tag: string;
@@ -71,4 +73,27 @@ export function* runSchemaChange(
   if (block.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
   for (const build of builds) yield* completeIndex(ctx, build, mode);
   return tag;
+}
+
+/** How often `runInOwnTransaction` tries a change. Failing it wastes the statement's work outside the catalog. */
+const TRIES_MAX = 20;
+
+/** Runs and commits a change in a new transaction, and repeats it after a conflict. No transaction may be open. */
+export function* runInOwnTransaction(
+  ctx: SessionContext,
+  job: Job,
+  mode: RunMode,
+  change: SchemaChange,
+): Steps<void> {
+  for (let tries = 1; ; tries++) {
+    ctx.beginBlock(false, { txnMaxBytes: Infinity });
+    try {
+      yield* runSchemaChange(ctx, job, mode, change);
+      return yield* commitBlock(ctx);
+    } catch (error) {
+      yield* rollBackAndWait(ctx);
+      const isKnown = error instanceof KvError || error instanceof SqlError;
+      if (!isKnown || error.retry === 'never' || tries >= TRIES_MAX) throw error;
+    }
+  }
 }

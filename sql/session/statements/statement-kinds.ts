@@ -100,6 +100,8 @@ import {
   showRangesByTable,
 } from './status-statements.ts';
 import { alterPublication, createPublication } from '../../objects/publication/publications.ts';
+import type { SubscriptionStatement } from '../../parser/ast/ast-subscriptions.ts';
+import { runSubscriptionStatement } from '../subscriptions/subscription-statements.ts';
 
 type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;
@@ -181,6 +183,9 @@ const QUERY = define<PlannedStatement>({
 const CHANGE = define({ ...QUERY, dataStatement: 'with effects', isReadOnly: false });
 const DATABASE = define<DatabaseStatement>({
   run: ({ ctx }, statement, job, mode) => runDatabaseStatement(ctx, job, statement, mode),
+});
+const SUBSCRIPTION = define<SubscriptionStatement>({
+  run: ({ ctx }, statement, job, mode) => runSubscriptionStatement(ctx, job, statement, mode),
 });
 const MEMBERSHIP = define<AlterNode | AlterCluster>({
   run: ({ ctx }, statement) => alterCluster(ctx, statement),
@@ -410,6 +415,11 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'drop extension': ddl(dropExtension),
   drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
   comment: ddl(commentOn),
+
+  // Subscriptions
+  'create subscription': SUBSCRIPTION,
+  'alter subscription': SUBSCRIPTION,
+  'drop subscription': SUBSCRIPTION,
 
   // Roles and privileges
   'create role': ddl(createRole),

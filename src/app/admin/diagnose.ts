@@ -9,6 +9,7 @@ import { resourceFindings } from './diagnose-resources.ts';
 import type { Finding, Severity, Verdict } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration, verdictOf } from './findings.ts';
 import type { NodeStatus, QueriedNode } from './status.ts';
+import { subscriptionFindings } from './diagnose-subscriptions.ts';
 
 export interface Diagnosis {
   readonly verdict: Verdict;
@@ -26,6 +27,7 @@ export function diagnose(asked: readonly QueriedNode[]): Diagnosis {
     ...networkFindings(nodes),
     ...lagFindings(nodes),
     ...backupFindings(nodes),
+    ...subscriptionFindings(nodes),
     ...clientFindings(nodes),
   ];
   const distinct = [...new Map(findings.map((each) => [each.text, each])).values()];

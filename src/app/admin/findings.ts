@@ -34,6 +34,9 @@ export const CONDITIONS = [
   'backup-failing',
   'backup-behind',
   'feed-behind',
+  'subscription-stopped',
+  'subscription-retrying',
+  'subscription-behind',
   'node-warning',
   'catalog',
 ] as const;
@@ -82,6 +85,7 @@ export const THRESHOLDS = {
   diskFillingShare: 0.25,
   /** A continuous backup writes every ten seconds, and its job takes about as long to move to another node. */
   backupLagMs: 60_000,
+  subscriptionLagMs: 60_000,
   errorWindowMs: 15 * 60_000,
 } as const;
 

@@ -1,5 +1,6 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
 import type { ErrorCounts } from '../../base/error-classes.ts';
+import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 
 export interface RangeStatus {
   readonly rangeId: number;
@@ -60,6 +61,8 @@ export interface NodeStatus {
   readonly ranges: readonly RangeStatus[];
   /** The backup jobs of the whole cluster. Absent in version 3 and older, and until the node has read them. */
   readonly backups?: readonly BackupStatus[] | undefined;
+  /** The subscriptions that this node runs, and all that are stopped. Absent in version 3 and older. */
+  readonly subscriptions?: readonly SubscriptionStatus[] | undefined;
   /** Counters since the process started. The manual describes each one. */
   readonly counters: Readonly<Record<string, number>>;
   /** The counts in each bucket of `BUCKET_BOUNDS_MS` since the process started. Absent in version 3 and older. */

@@ -1,7 +1,7 @@
 /**
  * Renders a node's status in the Prometheus text format, for `GET /metrics`. Metric names are derived from the counter
  * names by Prometheus conventions: base units, the unit as a suffix, and `_total` for counters. Labels identify only
- * nodes, the cluster, backup jobs, buckets and error classes, which bounds the number of series.
+ * nodes, the cluster, backup jobs, subscriptions, buckets and error classes, which bounds the number of series.
  */
 import type { BackupStatus, NodeStatus, PeerStatus, ReplicationLag } from '../admin/status.ts';
 import { descriptionOf } from '../../base/counter-descriptions.ts';
@@ -111,6 +111,23 @@ export const STATUS_GAUGES: readonly Gauge[] = [
     'quorate_backup_jobs_failing',
     'Backup jobs of the cluster that have failed or are retrying after an error.',
     (s) => (s.backups ?? []).filter(({ state }) => ['failed', 'retrying'].includes(state)).length,
+  ],
+  [
+    'quorate_subscription_info',
+    'Always 1. The labels "database", "subscription" and "state" describe a subscription that the node runs, or that is stopped.',
+    ({ subscriptions = [] }) =>
+      subscriptions.map(({ database, name, state }) => [
+        { database, subscription: name, state },
+        1,
+      ]),
+  ],
+  [
+    'quorate_subscription_lag_seconds',
+    'Age of the oldest source transaction that the subscription in the labels "database" and "subscription" has received and not applied.',
+    ({ subscriptions = [] }) =>
+      subscriptions.flatMap(({ database, name, lagMs }) =>
+        lagMs === undefined ? [] : [[{ database, subscription: name }, lagMs / 1000] as const],
+      ),
   ],
 ];
 

@@ -49,6 +49,7 @@ export interface NodeParts {
   readonly explained: readonly ReplicaReport[];
   readonly protections: ProtectionStatus;
   readonly backups: readonly MonitoredJob[] | undefined;
+  readonly subscriptions: NodeStatus['subscriptions'];
   readonly echo: PeerEcho;
   readonly membership: Membership;
   readonly log: RaftLogStore;
@@ -81,6 +82,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     memory: memoryStatus(config.settings, usage),
     ranges: [...node.store.groups()].map((group, i) => rangeStatus(group, node.explained[i]?.why)),
     backups: node.backups?.filter(({ kind }) => kind !== 'restore').map(backupStatus),
+    subscriptions: node.subscriptions,
     counters: countersOf(node),
     histograms: {
       responses: [...node.clients.responseTimes.counts],

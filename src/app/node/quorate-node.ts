@@ -674,6 +674,7 @@ export class QuorateNode {
   async drain(maxMs: number): Promise<void> {
     this.#isDraining = true;
     this.backups?.drain();
+    void this.#sessions.drain?.();
     await this.#sql.drain(maxMs);
   }
 
@@ -734,6 +735,7 @@ export class QuorateNode {
       transport: this.transport,
       explained: this.placement.explain(),
       backups: this.backups?.monitor.jobs(),
+      subscriptions: this.#sessions.subscriptionStatus?.(),
       protections: this.space.monitor.status(),
       echo: this.#echo,
       membership: this.#membership,

@@ -38,6 +38,7 @@ const WITHOUT_RULE: readonly Condition[] = [
 
 const NODE = '{{ $labels.instance }}';
 const PEER = 'node {{ $labels.node }}';
+const SUBSCRIPTION = 'Subscription {{ $labels.subscription }} in database {{ $labels.database }}';
 const BACKUP = 'The backup to {{ $labels.location }}';
 const DURATION = '{{ $value | humanizeDuration }}';
 const BYTES = '{{ $value | humanize1024 }}B';
@@ -89,8 +90,15 @@ const RULES: readonly Rule[] = [
   ['backup-failing', 'warning', 'max by (job) (quorate_backup_jobs_failing) > 0', '1m', 'A backup job has failed or is retrying. Run "quorate backup jobs".'],
   ['backup-behind', 'warning', behind('quorate_backup_restorable_age_seconds'), '1m', `${BACKUP} is ${DURATION} behind.`],
   ['feed-behind', 'warning', behind('quorate_backup_feed_lag_seconds'), '1m', `${BACKUP} has a change feed that is ${DURATION} behind.`],
+  ['subscription-stopped', 'warning', subscriptionIn('stopped'), '0m', `${SUBSCRIPTION} has stopped after an error. Run "quorate doctor".`],
+  ['subscription-retrying', 'warning', subscriptionIn('retrying'), '1m', `${SUBSCRIPTION} is retrying after an error. See quorate_subscriptions.`],
+  ['subscription-behind', 'warning', `max by (job, database, subscription) (quorate_subscription_lag_seconds) > ${T.subscriptionLagMs / 1000}`, '1m', `${SUBSCRIPTION} is ${DURATION} behind its publisher.`],
   ['node-warning', 'warning', 'quorate_warnings > 0', '1m', `${NODE} has a warning, such as an expiring certificate. Run "quorate doctor".`],
 ];
+
+function subscriptionIn(state: string): string {
+  return `max by (job, database, subscription) (quorate_subscription_info{state="${state}"}) > 0`;
+}
 
 function behind(metric: string): string {
   return `min by (job, location) (${metric}) > ${T.backupLagMs / 1000}

@@ -195,6 +195,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
     warn: (message, error, database) =>
       log.warn({ error: String(error), database }, `coord: ${message}`),
   });
+  sessions.subscriptions.start(log);
   const { sqlPort, httpPort, etcdPort } = config;
   log.info({ sqlPort, httpPort, etcdPort }, 'node: started');
   process.on('SIGHUP', () => reloadRules(node, started, log));

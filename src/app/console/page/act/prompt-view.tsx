@@ -10,6 +10,7 @@ import { ExchangeView } from './exchange-view.tsx';
 import { LoginForm } from '../parts/login-form.tsx';
 import { PromptSessions } from './prompt-sessions.ts';
 import { SqlInput } from './sql-input.tsx';
+import { hidePasswords } from '../../../../base/hide-passwords.ts';
 
 const EXCHANGES_MAX = 20;
 
@@ -37,7 +38,7 @@ export function PromptView({ about, nodes, login, onLogin }: Props) {
   }, [exchanges]);
 
   const run = async (sql: string): Promise<void> => {
-    const asked = { id: count.current++, node, sql };
+    const asked = { id: count.current++, node, sql: hidePasswords(sql) };
     setExchanges((all) => [
       ...all.filter(({ id, answer }) => answer === undefined || id > asked.id - EXCHANGES_MAX),
       asked,

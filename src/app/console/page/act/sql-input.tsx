@@ -3,6 +3,7 @@
  * line browse the history.
  */
 import { useRef, useState } from 'preact/hooks';
+import { hidePasswords } from '../../../../base/hide-passwords.ts';
 
 const HISTORY_MAX = 100;
 const ROWS_MAX = 10;
@@ -23,8 +24,9 @@ export function SqlInput({ isRunning, onRun, onCancel }: Props) {
 
   const run = (sql: string): void => {
     if (isRunning || sql.trim() === '') return;
-    const others = history.current.texts.filter((each) => each !== sql);
-    history.current = { texts: [sql, ...others].slice(0, HISTORY_MAX), at: -1, draft: '' };
+    const kept = hidePasswords(sql);
+    const others = history.current.texts.filter((each) => each !== kept);
+    history.current = { texts: [kept, ...others].slice(0, HISTORY_MAX), at: -1, draft: '' };
     setText('');
     onRun(sql);
   };

@@ -45,6 +45,9 @@ const EVIDENCE: Readonly<Record<Condition, Evidence>> = {
   'backup-failing': { tab: 'Backups' },
   'backup-behind': { tab: 'Backups' },
   'feed-behind': { tab: 'Backups' },
+  'subscription-stopped': {},
+  'subscription-retrying': {},
+  'subscription-behind': { tab: 'Activity' },
   'node-warning': {},
   catalog: {},
 };
