@@ -9,7 +9,7 @@ import { isPromise } from '../../../src/base/maybe-promise.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
 import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { justBefore, TS_MAX, type Timestamp } from '../../../src/base/timestamp.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { MemVersion } from '../memtable/version-rows.ts';
@@ -41,9 +41,13 @@ const HISTORY_BATCH = 256;
 
 export async function readChanges(sources: ChangeSources, query: ChangeQuery): Promise<ChangePage> {
   const { tables, engine } = sources;
-  const page =
-    engine === undefined ? inMemory(tables, query) : await fromEngine(tables, engine, query);
-  return query.wantsOld ? withOldValues(sources, page, query.limitBytes) : page;
+  const builder = new PageBuilder(query);
+  const end =
+    engine === undefined
+      ? addFromMemory(builder, tables, query)
+      : await addFromEngine(builder, tables, engine, query);
+  const page = builder.finish(end);
+  return query.wantsOld ? withOldValues(sources, page, builder.replaced, query.limitBytes) : page;
 }
 
 function sizeOf({ key, value, old }: KeyVersion): number {
@@ -56,13 +60,15 @@ function cut({ changes, upTo }: ChangePage, count: number): ChangePage {
   const first = changes.findIndex((change) => change.key === key);
   if (first > 0) return { changes: changes.slice(0, first), end: key, upTo };
   reached('feed: the changes of one key filled a page');
-  return { changes: changes.slice(0, count), end: keyAfter(key), upTo: (ts - 1) as Timestamp };
+  return { changes: changes.slice(0, count), end: keyAfter(key), upTo: justBefore(ts) };
 }
 
 /** Collects changes in order of key and timestamp, up to the first one that exceeds the size limit. */
 class PageBuilder {
   readonly #query: ChangeQuery;
   readonly #changes: KeyVersion[] = [];
+  /** For each change, the version that it has replaced: null if there is none, and undefined if it is unknown. */
+  readonly replaced: (Version | null | undefined)[] = [];
   #bytes = 0;
   #isOver = false;
 
@@ -70,15 +76,22 @@ class PageBuilder {
     this.#query = query;
   }
 
-  /** Adds those versions of a key that are in the interval. Returns false if the page is full. */
-  add(key: Key, versions: Version[]): boolean {
+  /**
+   * Adds those versions of a key that are in the interval. Returns false if the page is full. If `isComplete`, the
+   * versions include the one before the interval, if there is one.
+   */
+  add(key: Key, versions: Version[], isComplete = false): boolean {
     const { after, upTo, limitBytes } = this.#query;
     let last = after;
+    let previous: Version | null | undefined = isComplete ? null : undefined;
     for (const version of versions.sort((a, b) => a.ts - b.ts)) {
       const { ts } = version;
+      if (ts <= after && isComplete) previous = version;
       // A version can be both in a memtable and in the engine.
       if (ts <= last || ts > upTo) continue;
       last = ts;
+      this.replaced.push(previous);
+      previous = version;
       const change = { key, ts, value: version.value, old: undefined, oldTs: undefined };
       this.#changes.push(change);
       this.#isOver = this.#bytes >= limitBytes;
@@ -95,20 +108,20 @@ class PageBuilder {
   }
 }
 
-function inMemory(tables: readonly Memtable[], query: ChangeQuery): ChangePage {
+/** Returns the key below which all changes were added. */
+function addFromMemory(page: PageBuilder, tables: readonly Memtable[], query: ChangeQuery): Key {
   const { span, after, limitBytes } = query;
   const countMax = Math.ceil(limitBytes / CHANGE_BYTES);
   const keys = tables.flatMap((table) => table.keysNewer(span, after, countMax + 1)).sort();
-  const page = new PageBuilder(query);
   let last: Key | undefined;
   let count = 0;
   for (const key of keys) {
     if (key === last) continue;
-    if (count++ === countMax) return page.finish(key);
+    if (count++ === countMax) return key;
     last = key;
     if (!page.add(key, versionsIn(tables, key, after))) break;
   }
-  return page.finish(span.end);
+  return span.end;
 }
 
 function versionsIn(tables: readonly Memtable[], key: Key, after: Timestamp): Version[] {
@@ -120,40 +133,49 @@ function versionsIn(tables: readonly Memtable[], key: Key, after: Timestamp): Ve
   return versions;
 }
 
-async function fromEngine(
+/** Returns the key below which all changes were added. */
+async function addFromEngine(
+  page: PageBuilder,
   tables: readonly Memtable[],
   engine: Engine,
   query: ChangeQuery,
-): Promise<ChangePage> {
+): Promise<Key> {
   reached('feed: read changes from disk');
   // `oldestOf` must see the engine as it was when the memtables were chosen.
   const snapshot = engine.snapshot();
   const stream = new MergedVersionStream(tables, engine, query.span, -1);
   try {
-    const page = new PageBuilder(query);
     let versions: Version[] = [];
+    // The engine leaves out old extents, which can hold what a version in a memtable has replaced.
+    const add = (at: Key): boolean =>
+      page.add(
+        at,
+        versions,
+        query.wantsOld && tables.every((each) => each.newest(at) === undefined),
+      );
     let first: Key | undefined;
     let key: Key | undefined;
     let bytes = 0;
     for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
       for (const version of batch) {
         if (key !== undefined && version.key !== key) {
-          if (!page.add(key, versions)) return page.finish(version.key);
+          if (!add(key)) return version.key;
           versions = [];
         }
         key = version.key;
         first ??= key;
         if (bytes >= query.limitBytes * SCAN_FACTOR) {
-          if (key !== first) return page.finish(key);
+          if (key !== first) return key;
           page.add(key, await oldestOf(tables, { engine, snapshot }, key, query));
-          return page.finish(keyAfter(key));
+          return keyAfter(key);
         }
         bytes += CHANGE_BYTES + key.length + (version.value?.length ?? 0);
-        if (version.ts > query.after) versions.push(version);
+        // A key's versions arrive newest first. The first one before the interval is the old value.
+        if ((versions.at(-1)?.ts ?? TS_MAX) > query.after) versions.push(version);
       }
     }
-    if (key !== undefined) page.add(key, versions);
-    return page.finish(query.span.end);
+    if (key !== undefined) add(key);
+    return query.span.end;
   } finally {
     await stream.close();
     await snapshot.close();
@@ -195,19 +217,18 @@ async function oldestOf(
 async function withOldValues(
   { versionAt }: ChangeSources,
   page: ChangePage,
+  replaced: PageBuilder['replaced'],
   limitBytes: number,
 ): Promise<ChangePage> {
-  let before: KeyVersion | undefined;
   let bytes = 0;
   for (const [count, change] of page.changes.entries()) {
     if (bytes >= limitBytes) return cut(page, count);
-    const found =
-      before?.key === change.key ? before : versionAt(change.key, (change.ts - 1) as Timestamp);
+    const known = replaced[count];
+    const found = known === undefined ? versionAt(change.key, justBefore(change.ts)) : known;
     const old = isPromise(found) ? await found : found;
     change.old = old?.value;
     change.oldTs = old?.value && old.ts;
     bytes += sizeOf(change);
-    before = change;
   }
   return page;
 }
