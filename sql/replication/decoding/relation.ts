@@ -1,6 +1,6 @@
 /** A table as a consumer sees it: the columns that are sent, and those that identify a row. */
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import { namedIndexes } from '../../catalog/descriptors.ts';
+import { replicaIdentityOf } from '../../catalog/tables/replica-identity.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 
@@ -33,24 +33,18 @@ export interface RelationChange {
 
 export function relationOf(table: TableDescriptor, columnIds: readonly number[]): Relation {
   const identity = table.traits?.replicaIdentity ?? 'default';
-  const keyIds = identity === 'full' ? columnIds : identityColumnIds(table);
+  const keyIds = replicaIdentityOf(table);
   const columns = table.columns.flatMap((column, ordinal) =>
     columnIds.includes(column.id)
-      ? { column, ordinal, type: column.type, isKey: keyIds.includes(column.id) }
+      ? {
+          column,
+          ordinal,
+          type: column.type,
+          isKey: keyIds === 'full' || keyIds.includes(column.id),
+        }
       : [],
   );
   return withColumns({ table, identity }, columns);
-}
-
-/** Returns the columns of the index that is the table's replica identity. */
-export function identityColumnIds(table: TableDescriptor): number[] {
-  const identity = table.traits?.replicaIdentity;
-  const index = namedIndexes(table).find((each) =>
-    identity === undefined
-      ? each === table.primary
-      : identity === 'index' && each.isReplicaIdentity === true,
-  );
-  return index?.columns.map(({ columnId }) => columnId) ?? [];
 }
 
 const fullRelations = new WeakMap<Relation, Relation>();

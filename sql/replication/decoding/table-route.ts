@@ -3,17 +3,12 @@ import { must } from '../../../src/base/assert.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Publishing, RowOperation } from '../../catalog/publications.ts';
+import { replicaIdentityOf } from '../../catalog/tables/replica-identity.ts';
 import { compileRowFilters } from '../../compile/row-filters.ts';
 import type { RowChange } from '../../feed/row-change.ts';
 import type { Row } from '../../types/datum.ts';
 import { typeOid, type SqlType } from '../../types/sql-type.ts';
-import {
-  identityColumnIds,
-  relationOf,
-  withColumns,
-  type Relation,
-  type RelationChange,
-} from './relation.ts';
+import { relationOf, withColumns, type Relation, type RelationChange } from './relation.ts';
 
 /** How the rows of an earlier version of the table are sent. */
 interface OldShape {
@@ -102,7 +97,8 @@ export class TableRoute {
 }
 
 function hasIdentity(table: TableDescriptor): boolean {
-  return table.traits?.replicaIdentity === 'full' || identityColumnIds(table).length > 0;
+  const identity = replicaIdentityOf(table);
+  return identity === 'full' || identity.length > 0;
 }
 
 /** Whether a new primary index comes from a change of the key, which moves all rows, and not from TRUNCATE. */

@@ -11,7 +11,7 @@ import { jsonColumnsOf, type JsonColumn } from './columns.ts';
 import type { Wal2jsonFlags, Wal2jsonOptions } from './options.ts';
 
 /** The largest message for a whole transaction, which has to be assembled in memory. */
-export const WAL2JSON_MESSAGE_BYTES_MAX = 128 << 20;
+const WAL2JSON_MESSAGE_BYTES_MAX = 128 << 20;
 
 /** A member of a JSON object, or false if the options leave it out. */
 type Member = string | false;
