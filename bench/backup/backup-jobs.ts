@@ -1,14 +1,12 @@
 /** Helpers for starting and observing backup jobs. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/errors.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
+import { waitFor } from '../driver/wait.ts';
 import { PGBENCH_INVARIANTS } from '../peers/pgbench.ts';
 import type { Field, Session } from '../workload.ts';
 
 export const TPCB = ['-M', 'prepared'];
-export const POLL_MS = 25;
-const WAIT_MAX_MS = 1_800_000;
 
 /** Times are in Unix milliseconds, and 0 if the job has none yet. */
 export interface Job {
@@ -35,16 +33,6 @@ export async function jobOf(session: Session, location: string): Promise<Job> {
   const msOf = (time: Field | undefined): number =>
     typeof time === 'string' ? Date.parse(time) : 0;
   return { nodeId: Number(nodeId), restorableToMs: msOf(restorableTo), resolvedMs: msOf(resolved) };
-}
-
-export async function waitFor(what: string, isDone: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + WAIT_MAX_MS;
-  while (!(await isDone())) {
-    if (performance.now() > deadlineMs) {
-      throw new QuorateError('bench', `timed out waiting for ${what}`);
-    }
-    await sleep(POLL_MS);
-  }
 }
 
 /** Waits until the location can be restored to the current time, which takes at least one more segment. */

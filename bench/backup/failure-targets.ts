@@ -7,6 +7,7 @@ import { QuorateError } from '../../src/base/errors.ts';
 import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
+import { POLL_MS, waitFor } from '../driver/wait.ts';
 import { runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import type { Part, Sample } from '../targets/benchmark-target.ts';
 import { joined, limitedTo } from '../targets/benchmark-target.ts';
@@ -14,16 +15,7 @@ import type { Resources } from '../targets/resources.ts';
 import type { Session } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import { BackupCluster } from './backup-cluster.ts';
-import {
-  POLL_MS,
-  TPCB,
-  catchUp,
-  checkPgbench,
-  jobOf,
-  run,
-  startContinuous,
-  waitFor,
-} from './backup-jobs.ts';
+import { TPCB, catchUp, checkPgbench, jobOf, run, startContinuous } from './backup-jobs.ts';
 
 const NODE_IDS = [1, 2, 3];
 const RESUME_MAX_MS = 3000;

@@ -77,11 +77,12 @@ export class Resources {
     return (await this.#cluster(settings)).target;
   }
 
-  async postgres(standbys: 0 | 2, settings: string): Promise<Target> {
+  /** `settings` apply to the target's sessions. `configuration` applies to the server, if this call starts it. */
+  async postgres(standbys: 0 | 2, settings: string, configuration = ''): Promise<Target> {
     let started = this.#postgres.get(standbys);
     if (started === undefined) {
       const port = this.#ports.postgres + (standbys === 2 ? 0 : PORT_STEP);
-      started = startPostgres({ port, standbys });
+      started = startPostgres({ port, standbys, configuration });
       this.#postgres.set(standbys, started);
     }
     return (await started).target('postgres', settings);

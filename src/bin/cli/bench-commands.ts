@@ -70,6 +70,32 @@ const BACKUP_FLAGS = {
 
 export type BackupBenchFlags = FlagValues<typeof BACKUP_FLAGS>;
 
+const REPLICATION_FLAGS = {
+  only: {
+    ...PEERS_FLAGS.only,
+    description:
+      'Parts to measure: `slot`, `drain`, `copy`, `apply` or `memory`, or a single target.',
+  },
+  scale: integer("Scale of pgbench's tables.", 10, 1, 10_000),
+  clients: BACKUP_FLAGS.clients,
+  repeat: integer('Number of repetitions.', 3, 1, 20),
+  seconds: integer('Length of each throughput measurement, and of a stall.', 6, 1, 3600),
+  warmup: integer("Seconds of warm-up before Quorate's first throughput measurement.", 15, 0, 3600),
+  rows: integer(
+    'Rows to drain, copy and apply, rounded up to a multiple of 40.',
+    1_000_000,
+    1,
+    1e9,
+  ),
+  memory: BACKUP_FLAGS.memory,
+  write: BACKUP_FLAGS.write,
+  out: RESULT_FILE,
+  ...portFlags(65_000),
+  'postgres-port': PEERS_FLAGS['postgres-port'],
+} as const satisfies Flags;
+
+export type ReplicationBenchFlags = FlagValues<typeof REPLICATION_FLAGS>;
+
 const COORD_FLAGS = {
   only: {
     ...PEERS_FLAGS.only,
@@ -363,6 +389,18 @@ export const BENCH: CommandDefinition = {
       flags: BACKUP_FLAGS,
       run: async ({ flags, args }) =>
         (await import('../../../bench/backup/backup-command.ts')).runBackupCommand(flags, args),
+    }),
+    command({
+      name: 'replication',
+      summary: 'Measure replication slots and subscriptions beside PostgreSQL',
+      details: 'The exit code is 1 if a data check fails. A missed target is not an error.',
+      examples: ['bench replication --only drain,copy --rows 100000'],
+      flags: REPLICATION_FLAGS,
+      run: async ({ flags, args }) =>
+        (await import('../../../bench/replication/replication-command.ts')).runReplicationCommand(
+          flags,
+          args,
+        ),
     }),
     command({
       name: 'coord',

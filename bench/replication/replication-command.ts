@@ -1,0 +1,16 @@
+/** `quorate bench replication` measures replication slots and subscriptions against their benchmark targets. */
+import type { ReplicationBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import { runAndReport } from '../compare-peers-command.ts';
+import { bulkTargets } from './bulk-targets.ts';
+import { memoryTargets } from './memory-targets.ts';
+import { slotTargets } from './slot-targets.ts';
+
+export function runReplicationCommand(
+  flags: ReplicationBenchFlags,
+  args: readonly string[],
+): Promise<number> {
+  const parts = [slotTargets(flags), bulkTargets(flags), memoryTargets(flags)];
+  // Each cell checks its own data.
+  const groups = parts.map((part) => ({ ...part, check: () => Promise.resolve([]) }));
+  return runAndReport(groups, flags, ['bench', 'replication', ...args]);
+}
