@@ -41,6 +41,11 @@ wal_retrieve_retry_interval = '100ms'
 wal_receiver_status_interval = '1s'
 wal_writer_delay = '20ms'
 `;
+/** Settings that only some releases have. */
+const NEWER_SETTINGS = {
+  max_active_replication_origins: '64',
+  output_plugin_libraries: "'pgoutput, test_decoding, wal2json'",
+};
 
 export class RealPostgres {
   readonly version: PostgresVersion;
@@ -80,8 +85,12 @@ export class RealPostgres {
     // The C locale sorts strings by code point, as Quorate does.
     const args = ['-D', data, '-U', SUPERUSER, '--no-sync', '--locale=C', '--encoding=UTF8'];
     await runProgram(this.program('initdb'), args, { ...user, cwd: dir });
-    const origins = this.version === '18' ? 'max_active_replication_origins = 64\n' : '';
-    fs.appendFileSync(path.join(data, 'postgresql.conf'), CONFIGURATION + origins);
+    const file = path.join(data, 'postgresql.conf');
+    const defaults = fs.readFileSync(file, 'utf8');
+    const known = Object.entries(NEWER_SETTINGS).filter(([name]) =>
+      defaults.includes(`#${name} =`),
+    );
+    fs.appendFileSync(file, CONFIGURATION + known.map((pair) => `${pair.join(' = ')}\n`).join(''));
     fs.writeFileSync(path.join(data, 'pg_hba.conf'), hba);
   }
 
