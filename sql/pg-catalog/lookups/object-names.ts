@@ -119,7 +119,8 @@ export class CatalogObjectNames implements CatalogLookups {
   }
 
   nameOf(type: number, oid: number): string {
-    if (oid === 0) return '-';
+    // `-` is the name of an operator, so it cannot also stand for no operator.
+    if (oid === 0) return type === REGOPER.oid || type === REGOPERATOR.oid ? '0' : '-';
     return this.#namings.get(type)?.nameOf(oid) ?? String(oid);
   }
 
