@@ -15,6 +15,7 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { ProtectionFollower, type FollowerPorts } from './protections/protection-follower.ts';
 import { ProtectionMonitor } from './protections/protection-monitor.ts';
+import type { KeptHistory } from '../../src/base/kv/feed-status.ts';
 
 export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
   readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'now'>;
@@ -82,6 +83,10 @@ export class ClusterSpace implements SpaceAdmin {
         .finally(() => signal.removeEventListener('abort', cancel))
         .then(resolve, reject);
     });
+  }
+
+  keptHistory(): readonly KeptHistory[] {
+    return this.monitor.list();
   }
 
   async #vacuumAll(spans: readonly Span[] | undefined): Promise<void> {

@@ -15,6 +15,7 @@ import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
 import type { CalledRoutine } from '../functions/function-types.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
+import { SLOT_FUNCTIONS } from '../functions/system/slot-functions.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -210,6 +211,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_current_xact_id_if_assigned',
   'pg_notification_queue_usage',
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
+  ...SLOT_FUNCTIONS.map(({ name }) => name),
   ...PGP_FUNCTIONS.map(({ name }) => name),
   ...TRACKED_STATISTICS_FUNCTIONS.map(({ name }) => name),
   ...STORED_SIZE_FUNCTIONS.map(({ name }) => name),

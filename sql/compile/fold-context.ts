@@ -94,6 +94,9 @@ export const FOLD_CONTEXT: EvalContext = {
   withQueries: noSession,
   notifications: { notify: noSession, channels: [], usage: noSession },
   advisory: { lock: noSession, unlock: noSession, unlockAll: noSession },
+  get slots(): never {
+    return noSession();
+  },
   sequences: {
     nextval: noSession,
     currval: noSession,

@@ -16,6 +16,7 @@ import type {
   CtidHooks,
   NotificationHooks,
   SequenceHooks,
+  SlotHooks,
 } from './session-hooks.ts';
 
 export interface NamedTable {
@@ -137,6 +138,7 @@ interface TransactionContext {
   readonly sequences: SequenceHooks;
   readonly advisory: AdvisoryHooks;
   readonly notifications: NotificationHooks;
+  readonly slots: SlotHooks;
   /** Called before an effect that a rollback does not undo (replayable-functions.ts). Absent without a session. */
   forbidReplay?(reason: string): void;
 }

@@ -29,6 +29,15 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
   ['make_timestamp', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec'] }],
   ['make_timestamptz', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec', 'timezone'] }],
   ['parse_ident', { names: ['str', 'strict'] }],
+  [
+    'pg_copy_logical_replication_slot',
+    { names: ['src_slot_name', 'dst_slot_name', 'temporary', 'plugin'] },
+  ],
+  [
+    'pg_create_logical_replication_slot',
+    { names: ['slot_name', 'plugin', 'temporary', 'twophase'], missing: 'false' },
+  ],
+  ['pg_replication_slot_advance', { names: ['slot_name', 'upto_lsn'] }],
   ['pg_stat_statements', { names: ['showtext'] }],
   ['pg_stat_statements_reset', { names: ['userid', 'dbid', 'queryid'], missing: '0' }],
   ['pg_terminate_backend', { names: ['pid', 'timeout'] }],

@@ -47,11 +47,12 @@ import { TEMPORAL_FUNCTIONS } from './datetime/temporal-functions.ts';
 import { TEXT_FUNCTIONS } from './text/text-functions.ts';
 import { TEXT_LIST_FUNCTIONS } from './text/text-lists.ts';
 import { UNICODE_FUNCTIONS } from './text/unicode-functions.ts';
-import { withVariadicArray } from './variadic.ts';
+import { setWithVariadicArray, withVariadicArray } from './variadic.ts';
 import { FUNCTION_GROUPS } from './groups/all-groups.ts';
 import { OPERATOR_FUNCTIONS } from './operators/operator-functions.ts';
 import { overloadsOf } from './function-entry.ts';
 import { lazy } from '../../src/base/lazy.ts';
+import { SLOT_FUNCTIONS, SLOT_SETS } from './system/slot-functions.ts';
 
 const scalars = lazy(() =>
   byName<FunctionEntry>([
@@ -71,6 +72,7 @@ const scalars = lazy(() =>
     ...JSON_BUILDERS,
     ...JSON_FUNCTIONS,
     ...ADVISORY_FUNCTIONS,
+    ...SLOT_FUNCTIONS,
     ...ENUM_FUNCTIONS,
     ...OPERATOR_FUNCTIONS,
     ...STORED_SIZE_FUNCTIONS,
@@ -86,6 +88,7 @@ const sets = lazy(() =>
     ...SET_FUNCTIONS,
     ...CATALOG_SETS,
     ...SERVER_SETS,
+    ...SLOT_SETS,
     ...EXTENSION_SETS,
     ...JSON_SETS,
     ...JSON_RECORDS,
@@ -172,8 +175,10 @@ export function resolveFunction(
 export function resolveSetFunction(
   name: string,
   argTypes: readonly SqlType[],
+  isVariadic = false,
 ): ResolvedSetFunction | undefined {
-  const entries = sets().get(name);
+  const all = sets().get(name);
+  const entries = isVariadic ? all?.map(setWithVariadicArray) : all;
   if (entries === undefined) return undefined;
   const { overload, argTypes: wanted, declared } = choose(name, entries, argTypes);
   const { rows, rowsAs, columnName } = overload;

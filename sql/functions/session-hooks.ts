@@ -1,4 +1,7 @@
-/** The services of a session that built-in functions use: sequences, advisory locks, `ctid` values and notifications. */
+/**
+ * The services of a session that built-in functions use: sequences, advisory locks, `ctid` values, notifications
+ * and replication slots.
+ */
 import type { Key } from '../../src/base/span.ts';
 
 /** Sequence operations, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
@@ -47,4 +50,43 @@ export interface NotificationHooks {
   readonly channels: Iterable<string>;
   /** Returns the fraction of the notification queue that is in use, from 0 to 1. */
   usage(): number;
+}
+
+export interface ChangesRequest {
+  readonly name: string;
+  /** Only transactions whose commit record lies below this position are returned. */
+  readonly upTo: bigint | undefined;
+  /** The result ends with the transaction that reaches this number of rows. */
+  readonly countMax: number;
+  readonly options: readonly (readonly [name: string, value: string | undefined])[];
+  readonly isBinary: boolean;
+  /** Whether the slot advances past the result. */
+  readonly isConsuming: boolean;
+}
+
+export interface SlotChange {
+  readonly lsn: bigint;
+  readonly xid: number;
+  /** Binary data has one character for each byte. */
+  readonly data: string;
+}
+
+/** Replication slots. Positions are plain LSNs, and each `bigint` result is the slot's confirmed position. */
+export interface SlotHooks {
+  currentPosition(): bigint;
+  create(options: {
+    readonly name: string;
+    readonly plugin: string;
+    readonly isTemporary: boolean;
+    readonly isTwoPhase: boolean;
+  }): bigint;
+  createPhysical(): never;
+  copy(
+    from: string,
+    name: string,
+    changes: { readonly isTemporary: boolean | undefined; readonly plugin: string | undefined },
+  ): bigint;
+  drop(name: string): void;
+  advance(name: string, target: bigint): bigint;
+  changes(request: ChangesRequest): readonly SlotChange[];
 }

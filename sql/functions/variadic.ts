@@ -2,7 +2,7 @@
 import type { ArrayValue } from '../types/datum.ts';
 import { TEXT, elementOf } from '../types/sql-type.ts';
 import { arrayOf } from '../types/type-registry.ts';
-import type { FunctionEntry } from './function-entry.ts';
+import type { FunctionEntry, SetEntry } from './function-entry.ts';
 
 /**
  * Converts a variadic overload into one whose last argument is an array. A non-variadic overload is returned unchanged.
@@ -27,6 +27,22 @@ export function withVariadicArray(entry: FunctionEntry): FunctionEntry {
         const impl = implFor([...fixed, ...elements.map(() => element)]);
         return impl([...args.slice(0, -1), ...elements], ctx);
       };
+    },
+  };
+}
+
+/** Like `withVariadicArray`, for a set-returning function. A NULL array counts as an empty one. */
+export function setWithVariadicArray(entry: SetEntry): SetEntry {
+  const { variadicType, rows, argTypes } = entry;
+  const arrayType = typeof variadicType === 'object' ? arrayOf(variadicType) : undefined;
+  if (arrayType === undefined) return entry;
+  return {
+    ...entry,
+    variadicType: undefined,
+    argTypes: [...argTypes, arrayType],
+    rows: (args, ctx) => {
+      const array = args.at(-1) as ArrayValue | null;
+      return rows([...args.slice(0, -1), ...(array?.elements ?? [])], ctx);
     },
   };
 }

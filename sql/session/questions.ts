@@ -19,6 +19,7 @@ import type {
 } from './stats/statement-stats.ts';
 import type { NodeStatusReport } from './session-api.ts';
 import type { RunnerReport } from './subscriptions/subscription-runner.ts';
+import type { ActiveSlotReport } from '../replication/slots/active-slots.ts';
 
 function question<Request extends object, Reply>(
   declared: PeerQuestion<Request, Reply>,
@@ -78,6 +79,12 @@ export const QUESTIONS = {
     since: 4,
     timeoutMs: 1500,
     purpose: 'Report the progress of the subscriptions that the node runs.',
+  }),
+  slots: question<object, readonly ActiveSlotReport[]>({
+    kind: 'slots',
+    since: 4,
+    timeoutMs: 3000,
+    purpose: "Report the replication slots that the node's sessions hold.",
   }),
   readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
     kind: 'read sites',

@@ -14,6 +14,7 @@ import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
+import type { ReplicationChannel } from '../replication/slots/replication-channel.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
@@ -76,6 +77,8 @@ export interface ResultSink {
    */
   copyData(line: string | Uint8Array): MaybePromise<void>;
   copyDone(): void;
+  /** Returns the channel for START_REPLICATION. Only the sink of a connection has one. */
+  replicationChannel?(): ReplicationChannel;
 }
 
 export interface PreparedDescription {
@@ -111,6 +114,8 @@ export interface SessionOptions {
   /** The node's default settings. The role's settings and the client's startup parameters override them. */
   readonly defaults?: ReadonlyMap<string, string> | undefined;
   readonly processId: number;
+  /** True for `replication=database`. The session then also accepts the commands of the replication protocol. */
+  readonly isReplication?: boolean | undefined;
   /** The client's address and port, such as `127.0.0.1:40312`. */
   readonly remote?: string | undefined;
   /** Returns true while the session runs the console's own queries, which statistics and metrics leave out. */

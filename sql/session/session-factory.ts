@@ -70,6 +70,8 @@ import { answerPeers } from './activity/peer-sessions.ts';
 import type { NodeId } from '../../src/base/ids.ts';
 import { SubscriptionScheduler } from './subscriptions/subscription-scheduler.ts';
 import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
+import { ActiveSlots } from '../replication/slots/active-slots.ts';
+import { requireReplicationRole } from './replication/slot-access.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -143,6 +145,7 @@ export class SqlSessionFactory implements SessionFactory {
       reserves,
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
+      activeSlots: new ActiveSlots(env.scheduler),
       watchFeeds: new WatchFeeds({
         kv,
         memory,
@@ -214,7 +217,11 @@ export class SqlSessionFactory implements SessionFactory {
     const stopped = this.subscriptions.stop();
     this.coord.stop();
     this.#shared.watchFeeds.close();
-    await Promise.all([stopped, this.#shared.reserves.stop()]);
+    await Promise.all([
+      stopped,
+      this.#shared.reserves.stop(),
+      this.#shared.activeSlots.whenClosed(),
+    ]);
   }
 
   /** Returns the catalog of etcd's keys in the database with this name. */
@@ -262,6 +269,8 @@ export class SqlSessionFactory implements SessionFactory {
     const ctx = new SessionState(shared, options, this.#options.serverSettings);
     const ofRole = initialSettings(roles, role?.oid ?? 0);
     ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
+    if (options.isReplication === true)
+      requireReplicationRole(roles, ctx.settings.config.sessionUser, 'start walsender');
     const session = new QuorateSession(ctx);
     this.#shared.sessions.set(options.processId, {
       database: database.oid,

@@ -74,6 +74,8 @@ import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
 import type { SessionState } from './state/session-state.ts';
 import { hidePasswords } from '../../src/base/hide-passwords.ts';
+import { isReplicationCommand } from '../replication/slots/command-parser.ts';
+import { runReplicationCommand } from './replication/replication-commands.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -143,6 +145,8 @@ export class QuorateSession implements Session {
       applicationName: settings.show('application_name'),
       transaction: block?.seen(),
       indexBuild,
+      isReplication: this.#ctx.options.isReplication,
+      slotSnapshot: this.#ctx.slots.exported,
     };
   }
 
@@ -152,6 +156,11 @@ export class QuorateSession implements Session {
     this.#ctx.prepared.delete('');
     this.#ctx.time.answered();
     this.#ctx.time.received();
+    if (this.#ctx.options.isReplication === true) {
+      this.#ctx.slots.exported = undefined;
+      if (isReplicationCommand(text))
+        return this.#enter(runReplicationCommand(this.#ctx, text, sink));
+    }
     const call = this.#points.callOfText(text);
     if (call === undefined) return this.#enter(this.#simple(text, sink));
     this.closePortal('');
@@ -307,6 +316,7 @@ export class QuorateSession implements Session {
     this.#ctx.portals.closeAll();
     this.#ctx.advisory.releaseSessionLocks();
     this.#ctx.notifications.close();
+    this.#ctx.slots.close();
     this.#ctx.releaseMemory();
   }
 

@@ -151,7 +151,8 @@ export const COUNTER_DESCRIPTIONS = {
       'Size of the memtables, which hold the changes that are not yet in a checkpoint.',
     diskUsedBytes: 'Size of the Raft log, the stored rows and the scratch files of this node.',
     deadKeysScanned: 'Deleted keys that scans skipped.',
-    protectionsLiveNow: 'Protections that keep old row versions for a backup or a feed.',
+    protectionsLiveNow:
+      'Protections that keep old row versions for a backup or a replication slot.',
     protectionsLostNow:
       'Protections that have expired or were given up because a disk was nearly full.',
     protectionAgeMs:

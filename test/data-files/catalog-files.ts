@@ -44,12 +44,16 @@ function relationsFile(name: string, schema: string, kinds: string): DataFile {
 }
 
 /** The attributes of functions that only Quorate has. This list is maintained by hand. */
-const OWN_ATTRIBUTES = ['conflicts', 'database_sizes', 'scans', 'table_upkeep'].map(
-  (name): [string, string] => [
-    'STABLE PARALLEL RESTRICTED STRICT ROWS 100',
-    `pg_stat_get_${name}()`,
-  ],
-);
+const OWN_ATTRIBUTES = [
+  'conflicts',
+  'database_sizes',
+  'replication_slots',
+  'scans',
+  'table_upkeep',
+].map((name): [string, string] => [
+  'STABLE PARALLEL RESTRICTED STRICT ROWS 100',
+  `pg_stat_get_${name}()`,
+]);
 
 async function functionSources(client: Client): Promise<object> {
   const rows = await rowsOf<{ name: string; types: string; source: string; definition: string }>(

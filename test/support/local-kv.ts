@@ -90,6 +90,7 @@ export class LocalKv implements KvClient, LocalStore {
   readonly cluster = localCluster(this);
   /** Purging erases all versions immediately, so dropped data has no history. */
   readonly space: SpaceAdmin = {
+    keptHistory: () => [],
     purge: (spans) => {
       for (const span of spans) {
         this.visit(span, TS_MAX, false, (key) => {

@@ -21,6 +21,7 @@ import type {
 import { TICKS_PER_MS, type Timestamp } from '../../../src/base/timestamp.ts';
 import { AgeMarks } from '../../replica/age-marks.ts';
 import type { ProtectionFollower } from './protection-follower.ts';
+import { isSlotProtection } from '../../../src/base/kv/protections.ts';
 
 export interface MonitorPorts {
   readonly env: Env;
@@ -56,6 +57,17 @@ const HARMLESS_LAG_MS = 60_000;
 /** How long the disk must stay nearly full before each loss. Other garbage, or the previous loss, may free enough. */
 const DISK_GRACE_MS = 30_000;
 const STALL_WARNING_MS = 60_000;
+
+const BACKUP_REMEDIES = {
+  idle: 'take the next backup to that location, or run CANCEL BACKUP for the location if no incremental backup will follow',
+  threatened: 'free some disk space',
+  lost: 'the next backup to that location will be a full one, so take it now, or run CANCEL BACKUP for the location if no backup will follow',
+};
+const SLOT_REMEDIES: typeof BACKUP_REMEDIES = {
+  idle: 'reconnect the consumer and check that it acknowledges changes, or drop the slot with pg_drop_replication_slot()',
+  threatened: 'free some disk space, reconnect the consumer, or drop the slot',
+  lost: 'drop the slot with pg_drop_replication_slot(), and let its consumer copy the tables again with a new slot',
+};
 
 interface Tracked {
   row: ProtectionRow;
@@ -212,18 +224,18 @@ export class ProtectionMonitor {
   /** Returns what is wrong with a protection's history and what to do, as the predicate of a sentence. */
   #problemOf({ row, idleSinceMs }: Tracked, nowMs: number): string | undefined {
     if (row.span !== undefined) return undefined;
-    const remedy =
-      'the next backup to that location will be a full one, so take it now, or run CANCEL BACKUP for the location if no backup will follow';
-    if (row.lost === 'expired') return `has expired after --feed-retention: ${remedy}`;
-    if (row.lost === 'disk_full') return `was given up, because a disk was nearly full: ${remedy}`;
+    const remedies = isSlotProtection(row.owner) ? SLOT_REMEDIES : BACKUP_REMEDIES;
+    if (row.lost === 'expired') return `has expired after --feed-retention: ${remedies.lost}`;
+    if (row.lost === 'disk_full')
+      return `was given up, because a disk was nearly full: ${remedies.lost}`;
     if (this.#threatened?.owner === row.owner) {
-      return 'is about to be given up, because it is on a nearly full disk: free some disk space';
+      return `is about to be given up, because it is on a nearly full disk: ${remedies.threatened}`;
     }
     // An owner that has come back this late before, such as a nightly backup, is not late until the grace period.
     const { retentionMs } = this.#ports;
     const earlyMs = retentionMs * WARNING_SHARE;
     if (nowMs - idleSinceMs < (row.longestIdleMs >= earlyMs ? retentionMs : earlyMs))
       return undefined;
-    return 'will expire soon (--feed-retention): take the next backup to that location, or run CANCEL BACKUP for the location if no incremental backup will follow';
+    return `will expire soon (--feed-retention): ${remedies.idle}`;
   }
 }

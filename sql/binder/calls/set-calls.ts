@@ -165,7 +165,7 @@ export function bindSetCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { name, position } = call;
   const args = argumentsInOrder(ctx, call).map((arg) => binder.placed(arg));
   const types = args.map(({ scalar }) => scalar.type);
-  const fn = must(ctx.at(position, () => resolveSetFunction(name, types)));
+  const fn = must(ctx.at(position, () => resolveSetFunction(name, types, call.isVariadic)));
   ctx.calls(fn);
   const bound = args.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type));
   if (isPopulateRecord(name)) return populatedRow(ctx, fn, bound);

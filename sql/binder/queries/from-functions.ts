@@ -153,7 +153,7 @@ function bindRowCalls(
   return lists.map((list) => {
     const placed = list.map((arg) => binder.placed(arg));
     const types = placed.map(({ scalar }) => scalar.type);
-    const resolved = must(ctx.at(position, () => resolveSetFunction(name, types)));
+    const resolved = must(ctx.at(position, () => resolveSetFunction(name, types, call.isVariadic)));
     ctx.calls(resolved);
     const fn = withDefinitions(ctx, resolved, definitions, position);
     return {

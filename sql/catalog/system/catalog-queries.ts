@@ -153,6 +153,36 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     from: `FROM pg_catalog.pg_stat_get_progress_info('CREATE INDEX') s
       LEFT JOIN pg_catalog.pg_database d ON s.datid = d.oid`,
   },
+  pg_replication_slots: {
+    columns: {
+      ...own('pg_get_replication_slots'),
+      // Debezium looks for its slot by the name that it has connected to, which may be an alias.
+      database:
+        'CASE WHEN d.datname = current_database() THEN current_database() ELSE d.datname END',
+    },
+    from: `FROM pg_catalog.pg_get_replication_slots() s
+      LEFT JOIN pg_catalog.pg_database d ON s.datoid = d.oid`,
+  },
+  pg_stat_replication: {
+    columns: {
+      ...own('pg_stat_get_wal_senders'),
+      usesysid: 'a.usesysid',
+      usename: 'a.usename',
+      application_name: 'a.application_name',
+      client_addr: 'a.client_addr',
+      client_port: 'a.client_port',
+      backend_start: 'a.backend_start',
+    },
+    from: `FROM pg_catalog.pg_stat_get_wal_senders() s
+      JOIN pg_catalog.pg_stat_get_activity(NULL) a ON a.pid = s.pid`,
+  },
+  pg_stat_replication_slots: {
+    columns: {
+      ...own('pg_stat_get_replication_slots'),
+      ...counters('spill_txns spill_count spill_bytes stream_txns stream_count stream_bytes'),
+    },
+    from: 'FROM pg_catalog.pg_stat_get_replication_slots() s',
+  },
   pg_stat_ssl: {
     columns: {
       pid: 's.pid',

@@ -38,7 +38,7 @@ export const UNTRACKED_COLUMNS: readonly string[] =
 /**
  * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
  * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep`, `pg_stat_get_database_sizes`,
- * `pg_stat_get_scans` and `quorate_check_catalog`.
+ * `pg_stat_get_replication_slots`, `pg_stat_get_scans` and `quorate_check_catalog`.
  */
 const SETS = `
 pg_available_extension_versions
@@ -47,6 +47,9 @@ pg_available_extensions
   name:name default_version:text comment:text
 pg_cursor
   name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz
+pg_get_replication_slots
+  slot_name:name plugin:name slot_type:text datoid:oid temporary:bool active:bool active_pid:int4 xmin:xid
+  catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 two_phase:bool
 pg_hba_file_rules
   line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text
   options:text[] error:text
@@ -86,6 +89,8 @@ pg_stat_get_queries
   last_call:timestamptz last_failure:timestamptz last_sqlstate:text plan:text plan_changed:timestamptz
 pg_stat_get_query_nodes
   node_id:int4 state:text evictions:int8 stats_reset:timestamptz
+pg_stat_get_replication_slots
+  slot_name:text total_txns:int8 total_bytes:int8
 pg_stat_get_scans
   relid:oid scans:int8 index_scans:int8 last_scan:timestamptz counted_since:timestamptz
 pg_stat_get_subscriptions
@@ -95,6 +100,9 @@ pg_stat_get_subscriptions
 pg_stat_get_table_upkeep
   relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
   analyze_count:int8 autoanalyze_count:int8
+pg_stat_get_wal_senders
+  pid:int4 state:text sent_lsn:pg_lsn write_lsn:pg_lsn flush_lsn:pg_lsn replay_lsn:pg_lsn write_lag:interval
+  flush_lag:interval replay_lag:interval sync_priority:int4 sync_state:text reply_time:timestamptz
 pg_stat_statements
   userid:oid dbid:oid toplevel:bool queryid:int8 query:text ${PLANNING_COLUMNS} calls:int8
   total_exec_time:float8 min_exec_time:float8 max_exec_time:float8 mean_exec_time:float8

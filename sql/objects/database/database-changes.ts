@@ -49,6 +49,7 @@ export interface DatabasePorts {
   waitForOtherSessions(database: number, isForced: boolean): Steps<number>;
   /** Locks the roles descriptor until the transaction ends. Afterwards the transaction reads its newest version. */
   lockRoles(): Steps<void>;
+  dropReplicationSlots(database: number): Steps<void>;
 }
 
 export function changeDatabase(
@@ -143,6 +144,7 @@ function* dropDatabase(
   const now = checkDropDatabase(editor, roles, statement);
   // Another transaction may have dropped or renamed the database in the meantime.
   checkTemplateUnchanged(database, now);
+  yield* ports.dropReplicationSlots(oid);
   yield* catalog.writeComment({ catalog: CLASS.database, object: oid, text: undefined });
   const databases = databasesOf(roles).filter((each) => each.oid !== oid);
   const objects = roles.objects.filter(({ kind, of }) => kind !== 'd' || of !== oid);

@@ -33,6 +33,9 @@ export interface SessionActivity {
   readonly transactionMs: number | undefined;
   readonly transaction: ReportedTransaction | undefined;
   readonly indexBuild: IndexProgress | undefined;
+  readonly isReplication?: boolean | undefined;
+  /** The snapshot that CREATE_REPLICATION_SLOT has exported. */
+  readonly slotSnapshot?: ExportedSnapshot | undefined;
 }
 
 /** Progress of a CREATE INDEX that runs concurrently with writers. */

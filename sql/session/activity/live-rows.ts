@@ -58,6 +58,8 @@ import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { catalogProblemRows } from '../catalog-check.ts';
 import { indexSuggestionRows } from '../stats/index-suggestion-rows.ts';
 import { subscriptionStateRows } from '../subscriptions/subscription-views.ts';
+import { isSlotLock } from '../../replication/slots/slot-lock.ts';
+import { senderRows, slotRows, slotStatisticsRows } from '../replication/slot-views.ts';
 
 type ServerRows = (
   ctx: SessionContext,
@@ -134,7 +136,7 @@ async function activityRows(
         application_name: applicationName,
         state,
         query,
-        backend_type: 'client backend',
+        backend_type: session.isReplication === true ? 'walsender' : 'client backend',
         client_addr: inetOfHost(client?.host),
         client_port: client?.port,
         wait_event,
@@ -257,7 +259,8 @@ async function lockRows(
 ): Promise<Iterable<SystemRow>> {
   const { kv } = ctx.shared;
   const [held, nodes] = await Promise.all([kv.listAdvisoryLocks(), allNodes(ctx.shared)]);
-  const advisory = held.map(({ name, strength, processId }): SystemRow => {
+  const ofClients = held.filter(({ name }) => !isSlotLock(name));
+  const advisory = ofClients.map(({ name, strength, processId }): SystemRow => {
     const mode = strength === 'share' ? 'ShareLock' : 'ExclusiveLock';
     return { ...advisoryObject(name), mode, pid: processId, granted: true, fastpath: false };
   });
@@ -307,6 +310,7 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_available_extension_versions: extensionVersionRows,
   pg_available_extensions: extensionRows,
   pg_cursor: cursorRows,
+  pg_get_replication_slots: slotRows,
   pg_hba_file_rules: ruleRows,
   pg_lock_status: lockRows,
   // Spill files have no names, so there is nothing to list.
@@ -320,9 +324,11 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_progress_info: progressRows,
   pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_query_nodes: queryNodeRows,
+  pg_stat_get_replication_slots: slotStatisticsRows,
   pg_stat_get_scans: scanRows,
   pg_stat_get_subscriptions: (ctx) => run(subscriptionStateRows(ctx)),
   pg_stat_get_table_upkeep: maintenanceRows,
+  pg_stat_get_wal_senders: senderRows,
   pg_stat_reset_conflicts: (ctx) => {
     requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);
     return resetConflictStats(ctx);

@@ -80,6 +80,7 @@ export function answerPeers(shared: SharedState): void {
   peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
   acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
   peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
+  peers.onQuestion(QUESTIONS.slots, () => shared.activeSlots.report());
   acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(QUESTIONS.reserve, (request) => reserves.answer(request));

@@ -110,6 +110,9 @@ export const NO_SESSION: EvalContext = {
   get advisory(): AdvisoryHooks {
     return noSession();
   },
+  get slots(): never {
+    return noSession();
+  },
   clockMicros: noSession,
   followerReadMicros: noSession,
   random: noSession,

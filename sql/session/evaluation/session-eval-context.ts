@@ -54,6 +54,7 @@ import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
 import { hidePasswords } from '../../../src/base/hide-passwords.ts';
+import { slotHooks } from '../replication/slot-functions.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -394,6 +395,10 @@ export class SessionEvalContext implements EvalContext {
 
   get advisory(): AdvisoryHooks {
     return this.#ctx.advisory;
+  }
+
+  get slots(): EvalContext['slots'] {
+    return slotHooks(this.#ctx);
   }
 
   sleep(seconds: number): void {

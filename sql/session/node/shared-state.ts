@@ -33,6 +33,7 @@ import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../activity/known-session.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import type { RunnerReport } from '../subscriptions/subscription-runner.ts';
+import type { ActiveSlots } from '../../replication/slots/active-slots.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
@@ -71,6 +72,7 @@ export interface SharedState {
   readonly notifications: NotificationQueue;
   readonly coord: CoordServices;
   readonly watchFeeds: WatchFeeds;
+  readonly activeSlots: ActiveSlots;
   readonly planner: StatementPlanner;
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;

@@ -37,7 +37,7 @@ const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCou
  */
 export function* restarting<T>(
   ctx: SessionWith<
-    'advisory' | 'block' | 'recorder' | 'signal' | 'shared.catalogCache' | 'shared.env'
+    'advisory' | 'block' | 'recorder' | 'signal' | 'slots' | 'shared.catalogCache' | 'shared.env'
   >,
   attempt: () => Steps<T>,
   isWriting: () => boolean = () => false,
@@ -45,6 +45,7 @@ export function* restarting<T>(
   let block: TransactionBlock | undefined;
   let start = BLOCK_START;
   const { drawCount } = ctx.recorder;
+  const { changeCount } = ctx.slots;
   for (let restarts = 0; ; restarts++) {
     // An attempt that started as a latest read may have opened a transaction block since the last iteration.
     if (ctx.block !== undefined && ctx.block !== block) {
@@ -55,7 +56,7 @@ export function* restarting<T>(
       return yield* attempt();
     } catch (error) {
       const isOfBlock = block !== undefined && ctx.block === block;
-      if (restarts >= RESTARTS_MAX || !canRestart(error)) {
+      if (restarts >= RESTARTS_MAX || !canRestart(error) || ctx.slots.changeCount !== changeCount) {
         if (isOfBlock) forgetUnobservedReads(block, start.mark, error);
         throw error;
       }

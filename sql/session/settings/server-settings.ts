@@ -4,15 +4,18 @@
  */
 import type { SettingDefinition } from './setting-kinds.ts';
 import { readOnly } from './setting-kinds.ts';
+import { SLOTS_MAX } from '../../replication/slots/slot-store.ts';
 
 const BUILT_IN = [
   ['block_size', '8192'],
   ['data_checksums', 'on'],
+  ['data_directory_mode', '0700'],
   ['debug_assertions', 'off'],
   ['lc_collate', 'C'],
   ['lc_ctype', 'C'],
   ['max_identifier_length', '63'],
   ['max_index_keys', '32'],
+  ['wal_segment_size', '16MB'],
 ];
 
 const SET_AT_STARTUP = [
@@ -25,15 +28,15 @@ const SET_AT_STARTUP = [
   ['max_connections', '1000'],
   ['max_logical_replication_workers', '0'],
   ['max_prepared_transactions', '0'],
-  ['max_replication_slots', '0'],
-  ['max_wal_senders', '0'],
+  ['max_replication_slots', String(SLOTS_MAX)],
+  ['max_wal_senders', String(SLOTS_MAX)],
   ['max_worker_processes', '0'],
   ['port', '5432'],
   ['shared_preload_libraries', ''],
   ['superuser_reserved_connections', '0'],
   ['track_commit_timestamp', 'off'],
   ['unix_socket_directories', ''],
-  ['wal_level', 'replica'],
+  ['wal_level', 'logical'],
 ];
 
 const SET_BY_CONFIGURATION = [

@@ -45,6 +45,7 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
+import type { SessionSlots } from '../replication/session-slots.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -74,6 +75,7 @@ export interface SessionContext {
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
+  readonly slots: SessionSlots;
   readonly temporary: TemporaryStore;
   /** The plan caches to use. They are the node's shared ones until the session has temporary objects. */
   readonly kept: PlanCaches;

@@ -61,6 +61,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
+import { SessionSlots } from '../replication/session-slots.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -76,6 +77,7 @@ export class SessionState implements SessionContext {
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
+  readonly slots: SessionSlots = new SessionSlots(this);
   readonly temporary: TemporaryStore;
   kept: PlanCaches;
   block: TransactionBlock | undefined;

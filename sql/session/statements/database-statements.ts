@@ -20,6 +20,7 @@ import { commitBlock } from './transaction-statements.ts';
 import { insideTransactionBlock } from './block-checks.ts';
 import { must } from '../../../src/base/assert.ts';
 import { runSchemaChange } from './schema-changes.ts';
+import { deleteSlotsOf } from '../../replication/slots/slot-cleanup.ts';
 
 /**
  * How long to wait for other sessions to leave, polling with exponential backoff. A client that has just disconnected
@@ -46,6 +47,8 @@ export function* runDatabaseStatement(
       waitForOtherSessions: (database: number, isForced: boolean) =>
         waitForOtherSessions(ctx, database, isForced),
       lockRoles: () => wait(txn.lockTable(ROLES_ID, editor.ports.lock)),
+      dropReplicationSlots: (database: number) =>
+        wait(deleteSlotsOf(ctx.shared.kv, txn, { database, signal: ctx.signal })),
     };
     return changeDatabase(editor, ports, statement);
   };

@@ -88,7 +88,7 @@ function readingAsOf(
   return replaceWithHistorical(ctx, block, asOfTimestamp(ctx, clause, { text, ...NO_PARAMETERS }));
 }
 
-function replaceWithHistorical(
+export function replaceWithHistorical(
   ctx: Pick<SessionContext, 'beginBlock' | 'settings'>,
   block: TransactionBlock,
   asOf: Timestamp,

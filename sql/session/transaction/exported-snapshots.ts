@@ -31,12 +31,18 @@ export function* exportSnapshot(
   }
   if (block.exported !== undefined) return block.exported.id;
   const ts = yield* wait(block.txn.pinSnapshot());
-  const { kv, env } = ctx.shared;
-  const random = Buffer.from(env.random.bytes(8)).toString('hex');
-  const id = `${kv.nodeId.toString(16).padStart(8, '0')}-${ts.toString(16)}-${random}`;
   const isSerializable = modesOf(ctx).isolation === 'serializable';
-  block.exported = { id: id.toUpperCase(), ts, isSerializable, isReadOnly: block.isReadOnly };
+  block.exported = { id: snapshotId(ctx, ts), ts, isSerializable, isReadOnly: block.isReadOnly };
   return block.exported.id;
+}
+
+export function snapshotId(
+  { shared }: SessionWith<'shared.env' | 'shared.kv'>,
+  ts: Timestamp,
+): string {
+  const node = shared.kv.nodeId.toString(16).padStart(8, '0');
+  const random = Buffer.from(shared.env.random.bytes(8)).toString('hex');
+  return `${node}-${ts.toString(16)}-${random}`.toUpperCase();
 }
 
 /** Checks that the session may import the snapshot `id`, and returns its timestamp. */
@@ -84,8 +90,9 @@ function* askExporter(
     const sessions = isMember ? yield* wait(sessionsOfNode(shared, node)) : [];
     signal.throwIfAborted();
     if (sessions === undefined) continue;
-    for (const { transaction, database } of sessions) {
-      if (transaction?.exported?.id === id) return { snapshot: transaction.exported, database };
+    for (const { transaction, slotSnapshot, database } of sessions) {
+      const snapshot = transaction?.exported ?? slotSnapshot;
+      if (snapshot?.id === id) return { snapshot, database };
     }
     throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, `invalid snapshot identifier: "${id}"`);
   }

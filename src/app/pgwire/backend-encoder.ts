@@ -12,6 +12,7 @@ import { UTF8 } from '../../../sql/types/text/encoding.ts';
 import type { Notification } from '../../../sql/session/session-api.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/type-registry.ts';
+import { copyBytes } from '../../base/bytes.ts';
 
 /** The properties of a result column that RowDescription reports. */
 export interface ColumnDescription {
@@ -164,6 +165,11 @@ export class BackendEncoder {
     if (bytes.length > 48) buffer.set(bytes, at);
     else for (let i = 0; i < bytes.length; i++) buffer[at + i] = bytes[i] ?? 0;
     this.#length = at + bytes.length;
+  }
+
+  rawPart(bytes: Buffer, start: number, end: number): void {
+    this.#reserve(end - start);
+    this.#length = copyBytes(bytes, start, end, this.#buffer, this.#length);
   }
 
   string(text: string): void {
@@ -360,7 +366,7 @@ export class BackendEncoder {
     return Buffer.from(this.#buffer.subarray(start, this.#length));
   }
 
-  copyResponse(type: 'G' | 'H', isBinary: boolean, columnCount: number): void {
+  copyResponse(type: 'G' | 'H' | 'W', isBinary: boolean, columnCount: number): void {
     this.begin(type.charCodeAt(0));
     this.byte(isBinary ? 1 : 0);
     this.int16(columnCount);

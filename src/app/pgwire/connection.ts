@@ -53,6 +53,8 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
  * packet (type 0 here) or a SASL response.
  */
 const BEFORE_READY: readonly number[] = [...ENDING_IN_READY, 0, 0x70];
+/** CopyData, CopyDone and CopyFail. They belong to the request before them. */
+const COPY_TYPES: readonly number[] = [0x64, 0x63, 0x66];
 
 export interface ConnectionHost {
   readonly login: LoginHost;
@@ -106,6 +108,8 @@ export class Connection {
   #requestStartMs = NaN;
   /** True after an error in the extended protocol. Messages are then discarded until the next Sync. */
   #isSkipping = false;
+  /** True if the last request was a Query message. */
+  #isAfterQuery = false;
   /** If set, the connection is terminated with this error as soon as it is between two transactions. */
   #pendingTermination: SqlError | undefined;
 
@@ -116,7 +120,8 @@ export class Connection {
       encoder: this.#encoder,
       socket,
       flush: () => this.#flush(),
-      nextMessage: () => this.#nextMessage(),
+      nextMessage: (mergesCopyData) => this.#nextMessage(mergesCopyData),
+      disconnect: () => this.#flushAndClose(),
       lastType: () => this.#decoder.lastType,
       useEncoding: (name) => this.#useEncoding(name),
       log: host.log,
@@ -168,7 +173,11 @@ export class Connection {
    * answered with ReadyForQuery.
    */
   #isBetweenTransactions(): boolean {
-    return this.#session?.status === 'I' && BEFORE_READY.includes(this.#decoder.lastType);
+    const { lastType } = this.#decoder;
+    const isAnswered = COPY_TYPES.includes(lastType)
+      ? this.#isAfterQuery
+      : BEFORE_READY.includes(lastType);
+    return this.#session?.status === 'I' && isAnswered;
   }
 
   #onEnd(): void {
@@ -246,8 +255,8 @@ export class Connection {
     return this.#session === undefined ? LOGIN_BYTES_HIGH : INPUT_BYTES_HIGH;
   }
 
-  #nextMessage(): FrontendMessage | undefined {
-    const message = this.#decoder.next();
+  #nextMessage(mergesCopyData?: boolean): FrontendMessage | undefined {
+    const message = this.#decoder.next(mergesCopyData);
     if (message !== undefined) this.#host.counters.sqlMessages++;
     this.#isInputWanted = message === undefined;
     this.#checkInput();
@@ -339,6 +348,7 @@ export class Connection {
     session: Session,
     extended: ExtendedProtocol,
   ): MaybePromise<void> {
+    if (!COPY_TYPES.includes(this.#decoder.lastType)) this.#isAfterQuery = message.kind === 'query';
     if (message.kind === 'terminate') {
       this.#flushAndClose();
       return undefined;
@@ -403,6 +413,7 @@ export class Connection {
     admittedTo,
     mustBeRole,
     isSuperuser,
+    isReplication,
     encryption,
   }: Admitted): Promise<void> {
     const { minorVersion, parameters } = startup;
@@ -418,6 +429,7 @@ export class Connection {
       database,
       admittedTo,
       parameters: rest,
+      isReplication,
       processId: this.#host.processId,
       remote: this.#socket.remote,
       isUntracked: this.#socket.isUntracked,

@@ -187,7 +187,7 @@ export class FrontendDecoder {
     return new MessageReader(this.#buffer, start, this.#offset, UTF8);
   }
 
-  next(): FrontendMessage | undefined {
+  next(mergesCopyData = true): FrontendMessage | undefined {
     const available = this.#buffer.length - this.#offset;
     if (this.#partsWanted > 0) return undefined;
     if (this.#refused !== undefined) {
@@ -205,7 +205,8 @@ export class FrontendDecoder {
     }
     const type = this.#buffer[this.#offset] ?? 0;
     const end = this.#offset + 1 + length;
-    if (type === COPY_DATA && this.#copyDataEnd(end) !== undefined) return this.#takeCopyData();
+    if (mergesCopyData && type === COPY_DATA && this.#copyDataEnd(end) !== undefined)
+      return this.#takeCopyData();
     const reader = new MessageReader(this.#buffer, this.#offset + 5, end, this.encoding);
     this.#offset += length + 1;
     this.#lastType = type;

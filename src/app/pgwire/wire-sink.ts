@@ -18,6 +18,7 @@ import { ProtocolError } from './frontend-decoder.ts';
 import { RowEncoder } from './row-encoder.ts';
 import { requireHeap } from '../../../sql/errors/out-of-memory.ts';
 import { rowBytes } from '../../../sql/types/datum-size.ts';
+import { CopyBoth } from './copy-both.ts';
 
 /** Buffered output is flushed in the middle of a result once it reaches this size. */
 const OUTPUT_BYTES_HIGH = 64 * 1024;
@@ -30,11 +31,13 @@ export interface WireSinkPorts {
   readonly log: Logger;
   /** Writes the buffered output to the socket. Returns false if the caller should wait for the socket to drain. */
   flush(): boolean;
-  nextMessage(): FrontendMessage | undefined;
+  nextMessage(mergesCopyData?: boolean): FrontendMessage | undefined;
   /** Returns the type byte of the message that `nextMessage` returned last. */
   lastType(): number;
   /** Switches the client encoding for all further text, in both directions. */
   useEncoding(name: string): void;
+  /** Closes the connection without an error. */
+  disconnect(): void;
 }
 
 export class WireSink implements ResultSink {
@@ -48,6 +51,8 @@ export class WireSink implements ResultSink {
   #resultMark = 0;
   #drainWaiters: (() => void)[] = [];
   #inputWaiter: (() => void) | undefined;
+  /** Set during CopyBoth, which reads messages while it writes. */
+  #reader: (() => void) | undefined;
   #isClosed = false;
   #isInputOver = false;
 
@@ -87,6 +92,7 @@ export class WireSink implements ResultSink {
     const wake = this.#inputWaiter;
     this.#inputWaiter = undefined;
     wake?.();
+    this.#reader?.();
   }
 
   /** Called when the client has closed its side of the connection. */
@@ -199,8 +205,21 @@ export class WireSink implements ResultSink {
     this.#out.empty('c');
   }
 
-  #afterOutput(): MaybePromise<void> {
-    if (this.#out.length < OUTPUT_BYTES_HIGH || this.#isClosed) return undefined;
+  replicationChannel(): CopyBoth {
+    const ports = this.#ports;
+    return new CopyBoth({
+      encoder: this.#out,
+      flush: (minBytes) => this.#afterOutput(minBytes),
+      nextMessage: () => ports.nextMessage(false),
+      lastType: () => ports.lastType(),
+      setReader: (read) => (this.#reader = read),
+      isInputOver: () => this.#isInputOver,
+      disconnect: () => ports.disconnect(),
+    });
+  }
+
+  #afterOutput(minBytes = OUTPUT_BYTES_HIGH): Promise<void> | undefined {
+    if (this.#out.length < minBytes || this.#isClosed) return undefined;
     if (this.#ports.flush()) return undefined;
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }

@@ -8,7 +8,7 @@ import { prefixSpan, type Key, type Span } from '../span.ts';
 import { maxTimestamp, minTimestamp, type Timestamp } from '../timestamp.ts';
 import { SINCE } from '../version.ts';
 import { ROW_END, SYSTEM_SPAN } from './keyspace.ts';
-import type { KvClient, KvRow } from './kv-client.ts';
+import type { KvClient, KvRow, KvTxn, SessionTxn } from './kv-client.ts';
 import { KvError } from './kv-errors.ts';
 import type { Protection, Protections } from './protections.ts';
 
@@ -73,6 +73,57 @@ function isLive(row: ProtectionRow | undefined): row is ProtectionRow & { lost: 
   return row !== undefined && row.lost === undefined;
 }
 
+function keyOf(owner: string): Key {
+  return (PROTECTIONS_SPAN.start + Buffer.from(owner).toString('latin1') + ROW_END) as Key;
+}
+
+function newRow(owner: string, snapshot: Timestamp, span?: Span): ProtectionRow {
+  return {
+    owner,
+    ts: snapshot,
+    span: span && { start: span.start, end: span.end },
+    lost: undefined,
+    renewedAt: snapshot,
+    idleMs: 0,
+    longestIdleMs: 0,
+  };
+}
+
+function advanced(row: ProtectionRow, target: Timestamp, snapshot: Timestamp): ProtectionRow {
+  // A timestamp in the future would not cover what a later `protect` returns.
+  const ts = maxTimestamp(row.ts, minTimestamp(target, snapshot));
+  const longestIdleMs = Math.max(row.longestIdleMs, row.idleMs);
+  return { ...row, ts, renewedAt: snapshot, idleMs: 0, longestIdleMs };
+}
+
+// The next four functions are for an owner that changes its protection and its own row in one transaction.
+
+export async function protectionIn(txn: KvTxn, owner: string): Promise<ProtectionRow | undefined> {
+  const key = keyOf(owner);
+  const value = await txn.get(key, undefined);
+  return value && decodeProtection({ key, value });
+}
+
+/**
+ * Creates or replaces a protection. History is kept from the transaction's commit, or from `ts` if the transaction has
+ * read another live protection at or below `ts`.
+ */
+export async function protectIn(txn: SessionTxn, owner: string, ts?: Timestamp): Promise<void> {
+  const row = newRow(owner, await txn.takeSnapshot());
+  await txn.put(keyOf(owner), encodeProtection({ ...row, ts: ts ?? row.ts }), undefined);
+}
+
+/** Like `Protections.advance`. It does nothing if the protection is lost. */
+export async function advanceIn(txn: SessionTxn, owner: string, ts: Timestamp): Promise<void> {
+  const row = await protectionIn(txn, owner);
+  if (!isLive(row)) return;
+  await txn.put(keyOf(owner), encodeProtection(advanced(row, ts, must(txn.snapshotTs))), undefined);
+}
+
+export async function releaseIn(txn: KvTxn, owner: string): Promise<void> {
+  await txn.delete(keyOf(owner), undefined);
+}
+
 export class ProtectionRows implements Protections {
   readonly #kv: Pick<KvClient, 'begin' | 'clusterVersion'>;
 
@@ -94,27 +145,15 @@ export class ProtectionRows implements Protections {
     const { ts } = await this.#update(owner, signal, (row, snapshot) =>
       isLive(row) && row.span?.start === span?.start && row.span?.end === span?.end
         ? row
-        : {
-            owner,
-            ts: snapshot,
-            span: span && { start: span.start, end: span.end },
-            lost: undefined,
-            renewedAt: snapshot,
-            idleMs: 0,
-            longestIdleMs: 0,
-          },
+        : newRow(owner, snapshot, span),
     );
     return ts;
   }
 
   async advance(owner: string, ts: Timestamp, signal: AbortSignal): Promise<boolean> {
-    const { before } = await this.#update(owner, signal, (row, snapshot) => {
-      if (!isLive(row)) return row;
-      // A timestamp in the future would not cover what a later `protect` returns.
-      const advanced = maxTimestamp(row.ts, minTimestamp(ts, snapshot));
-      const longestIdleMs = Math.max(row.longestIdleMs, row.idleMs);
-      return { ...row, ts: advanced, renewedAt: snapshot, idleMs: 0, longestIdleMs };
-    });
+    const { before } = await this.#update(owner, signal, (row, snapshot) =>
+      isLive(row) ? advanced(row, ts, snapshot) : row,
+    );
     return isLive(before);
   }
 
@@ -167,13 +206,12 @@ export class ProtectionRows implements Protections {
     signal: AbortSignal,
     update: RowUpdate,
   ): Promise<{ before: ProtectionRow | undefined; ts: Timestamp }> {
-    const key = (PROTECTIONS_SPAN.start + Buffer.from(owner).toString('latin1') + ROW_END) as Key;
+    const key = keyOf(owner);
     for (let tries = 1; ; tries++) {
       const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
       try {
-        const value = await txn.get(key, undefined);
+        const before = await protectionIn(txn, owner);
         const snapshot = must(txn.snapshotTs);
-        const before = value && decodeProtection({ key, value });
         const after = update(before, snapshot);
         if (after === before) return { before, ts: snapshot };
         await (after

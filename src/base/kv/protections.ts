@@ -36,3 +36,13 @@ export interface Protections {
   release(owner: string, signal: AbortSignal): Promise<void>;
   list(signal: AbortSignal): Promise<readonly Protection[]>;
 }
+
+const SLOT_OWNER = 'replication slot ';
+
+export function slotProtectionOwner(slot: string): string {
+  return SLOT_OWNER + slot;
+}
+
+export function isSlotProtection(owner: string): boolean {
+  return owner.startsWith(SLOT_OWNER);
+}

@@ -1,6 +1,8 @@
 /** Runs the internal transactions that belong to no session. */
 import type { BeginOptions, KvClient, SessionTxn } from './kv-client.ts';
 import { KvError } from './kv-errors.ts';
+import { untilAborted } from '../cancellation.ts';
+import type { Timestamp } from '../timestamp.ts';
 
 export interface RunOptions extends BeginOptions {
   /**
@@ -31,5 +33,23 @@ export async function runTransaction<T>(
     } finally {
       txn.rollback();
     }
+  }
+}
+
+/** Returns a published timestamp. Every earlier commit is at or below it, and every later commit above it. */
+export async function publishedTimestamp(
+  kv: Pick<KvClient, 'advanceClock' | 'begin'>,
+  signal: AbortSignal,
+): Promise<Timestamp> {
+  const txn = kv.begin({ txnMaxBytes: 0, signal });
+  const publish = async (): Promise<Timestamp> => {
+    const ts = await txn.takeSnapshot();
+    await kv.advanceClock(ts);
+    return ts;
+  };
+  try {
+    return await untilAborted(publish(), signal);
+  } finally {
+    txn.rollback();
   }
 }

@@ -2,6 +2,7 @@
 import type { NodeId } from '../ids.ts';
 import type { Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
+import type { KeptHistory } from './feed-status.ts';
 
 /** Keys that are never written again, and that no snapshot at or above `ts` reads. */
 export interface DroppedSpan extends Span {
@@ -26,4 +27,6 @@ export interface SpaceAdmin {
    * `spans`, or everywhere if `spans` is undefined. Elsewhere it runs only if it is worth the cost. Throws `cancelled`.
    */
   vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void>;
+  /** Returns the protections of all keys as this node knows them, about a second behind. */
+  keptHistory(): readonly KeptHistory[];
 }

@@ -72,8 +72,9 @@ export const SETTING_FLAGS = {
   'feed-retention': {
     value: 'seconds',
     description:
-      'How long old row versions are kept for a backup that makes no progress. A grace period of one twelfth is ' +
-      'added. Set it to at least the interval between incremental backups, and to the same value on all nodes.',
+      'How long old row versions are kept for a backup or a replication slot that makes no progress. A grace period ' +
+      'of one twelfth is added. Set it to at least the interval between incremental backups, and to the same value ' +
+      'on all nodes.',
     shownDefault: inSeconds(DEFAULT_SETTINGS.feedRetentionMs),
   },
   'defer-updates': {

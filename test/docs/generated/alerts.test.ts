@@ -93,7 +93,7 @@ const RULES: readonly Rule[] = [
   ['subscription-stopped', 'warning', subscriptionIn('stopped'), '0m', `${SUBSCRIPTION} has stopped after an error. Run "quorate doctor".`],
   ['subscription-retrying', 'warning', subscriptionIn('retrying'), '1m', `${SUBSCRIPTION} is retrying after an error. See quorate_subscriptions.`],
   ['subscription-behind', 'warning', `max by (job, database, subscription) (quorate_subscription_lag_seconds) > ${T.subscriptionLagMs / 1000}`, '1m', `${SUBSCRIPTION} is ${DURATION} behind its publisher.`],
-  ['node-warning', 'warning', 'quorate_warnings > 0', '1m', `${NODE} has a warning, such as an expiring certificate. Run "quorate doctor".`],
+  ['node-warning', 'warning', 'quorate_warnings > 0', '1m', `${NODE} has a warning, such as an expiring certificate or replication slot. Run "quorate doctor".`],
 ];
 
 function subscriptionIn(state: string): string {

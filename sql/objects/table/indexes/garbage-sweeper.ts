@@ -9,7 +9,7 @@
  *
  * The sweeper also drops indexes whose gateway failed during the backfill (see index-build.ts). An index counts as
  * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked. The same
- * rule applies to the tables of a failed restore (unpublished-tables.ts).
+ * rule applies to the tables of a failed restore (unpublished-tables.ts). Its timer also drives `sweepSlots`.
  */
 import { must } from '../../../../src/base/assert.ts';
 import type { NodeId } from '../../../../src/base/ids.ts';
@@ -26,6 +26,7 @@ import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { dropIfAbandoned, buildsIn } from './index-build.ts';
 import { discardIfAbandoned, loadsIn } from './unpublished-tables.ts';
+import { sweepSlots } from '../../../replication/slots/slot-cleanup.ts';
 
 export interface SweeperEnv {
   readonly scheduler: { after(delayMs: number, fn: () => void): { cancel(): void } };
@@ -44,6 +45,7 @@ interface DropRecord {
  */
 const POLL_MS = 2000;
 const POLLS_PER_SWEEP = 30;
+const POLLS_PER_SLOT_SWEEP = 5;
 /**
  * Maximum number of new spans in one purge request, oldest first. A request may contain the same number of deferred
  * spans too.
@@ -102,6 +104,8 @@ export class GarbageSweeper {
   async #pollOrSweep(): Promise<void> {
     try {
       await (++this.#pollCount % POLLS_PER_SWEEP === 0 ? this.sweep() : this.#poll());
+      if (this.#pollCount % POLLS_PER_SLOT_SWEEP === 0)
+        await sweepSlots(this.#kv, () => this.#leadsCatalog(), this.#abort.signal);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
     }

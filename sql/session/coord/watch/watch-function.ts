@@ -3,7 +3,7 @@
  * not in the session's transaction, so it holds no snapshot and no locks while it waits.
  */
 import { must } from '../../../../src/base/assert.ts';
-import { untilAborted } from '../../../../src/base/cancellation.ts';
+import { publishedTimestamp } from '../../../../src/base/kv/run-transaction.ts';
 import { KvError } from '../../../../src/base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../../src/base/steps.ts';
 import { addMs, TS_ZERO, type Timestamp } from '../../../../src/base/timestamp.ts';
@@ -73,19 +73,8 @@ function* positionOf(ctx: ClockContext, after: bigint | null): Steps<Timestamp> 
   return Number(after) as Timestamp;
 }
 
-/** Returns a published timestamp. Every earlier commit is at or below it, and every later commit above it. */
-function* currentRevision({ shared: { kv }, signal }: ClockContext): Steps<Timestamp> {
-  const txn = kv.begin({ txnMaxBytes: 0, signal });
-  const publish = async (): Promise<Timestamp> => {
-    const ts = await txn.takeSnapshot();
-    await kv.advanceClock(ts);
-    return ts;
-  };
-  try {
-    return yield* wait(untilAborted(publish(), signal));
-  } finally {
-    txn.rollback();
-  }
+function currentRevision({ shared, signal }: ClockContext): Steps<Timestamp> {
+  return wait(publishedTimestamp(shared.kv, signal));
 }
 
 function* poll(ctx: SessionContext, cursor: WatchCursor, timeoutMs: number): Steps<void> {

@@ -95,7 +95,7 @@ function matchesDatabase({ text, isQuoted }: RuleWord, caller: Caller): boolean 
     if (text === 'all') return true;
     if (text === 'sameuser') return names.includes(user);
     if (text === 'samerole' || text === 'samegroup') return names.some(caller.isMemberOf);
-    // This keyword matches only replication connections, which are not supported.
+    // This keyword matches only physical replication connections, which are not supported.
     if (text === 'replication') return false;
   }
   return names.includes(text);

@@ -28,6 +28,7 @@ import type { AccessRule, AccessRules, Caller } from './access-rules.ts';
 import { ruleFor } from './access-rules.ts';
 import { noteRefusal } from './refusals.ts';
 import type { LoginThrottle } from './login-throttle.ts';
+import { physicalReplicationRefused } from '../../../../sql/replication/slots/slot-errors.ts';
 
 const MECHANISM = 'SCRAM-SHA-256';
 /** SCRAM with TLS channel binding, which defeats a man in the middle who relays the exchange. */
@@ -80,6 +81,7 @@ export interface Admitted {
   readonly admittedTo: string;
   readonly mustBeRole: boolean;
   readonly isSuperuser: boolean;
+  readonly isReplication: boolean;
   readonly encryption: SessionEncryption | undefined;
 }
 
@@ -213,7 +215,7 @@ export class ClientLogin {
     if (user === '') {
       throw fatal('28000', 'no PostgreSQL user name specified in startup packet');
     }
-    refuseReplication(parameters.get('replication'));
+    const isReplication = asksForReplication(parameters.get('replication'));
     const database = parameters.get('database') || user;
     this.#database = database;
     const applicant = await host.sessions.applicant(user);
@@ -241,6 +243,7 @@ export class ClientLogin {
       admittedTo,
       mustBeRole,
       isSuperuser,
+      isReplication,
       encryption: shown,
     };
     if (rule.method !== 'scram-sha-256') return this.#ports.open(admitted);
@@ -364,9 +367,14 @@ function addressOf({ address }: StreamSocket): IpAddress | undefined {
     : must(parseIp(address), `invalid IP address: ${address}`);
 }
 
-function refuseReplication(value = 'false'): void {
-  if (['false', 'off', 'no', '0'].includes(value.toLowerCase())) return;
-  throw new SqlError('0A000', 'replication connections are not supported');
+/** Interprets the startup parameter `replication`. A true Boolean value asks for physical replication. */
+function asksForReplication(value = 'false'): boolean {
+  if (value === 'database') return true;
+  if (/^(false|off|no|0)$/i.test(value)) return false;
+  if (/^(true|on|yes|1)$/i.test(value)) throw physicalReplicationRefused();
+  throw new SqlError('22023', `invalid value for parameter "replication": "${value}"`, {
+    hint: 'Valid values are: "false", 0, "database".',
+  });
 }
 
 function fatal(

@@ -81,7 +81,7 @@ function Feeds({ feeds }: Pick<BackupLists, 'feeds'>) {
     <List
       title="Feeds"
       none="No change feed is open."
-      note={feeds.length > 0 && 'Backups and watches read changes from feeds.'}
+      note={feeds.length > 0 && 'Backups, replication slots and watches read changes from feeds.'}
       items={feeds}
       sortBy="lag"
       fields={[
@@ -99,10 +99,10 @@ function Kept({ kept }: Pick<BackupLists, 'kept'>) {
   return (
     <List
       title="Kept history"
-      none="No backup keeps old row versions."
+      none="No backup or replication slot keeps old row versions."
       note={
         kept.length > 0 &&
-        'These old row versions stay on disk until the next backup has copied them.'
+        'These old row versions stay on disk until the next backup has copied them, or the slot’s consumer has acknowledged them.'
       }
       items={kept}
       fields={[

@@ -1,0 +1,56 @@
+/** The slots that the sessions of one node hold, for the views and for an orderly shutdown. */
+import type { Timer } from '../../../src/base/env/env.ts';
+import type { SenderReport } from './consumer-progress.ts';
+
+/** How long readers and a shutdown wait for closed sessions to give up their slots. */
+const CLOSING_MS_MAX = 2000;
+
+export interface ActiveSlotReport {
+  readonly slotId: string;
+  readonly pid: number;
+  /** Undefined unless the session is in START_REPLICATION. */
+  readonly sender: SenderReport | undefined;
+}
+
+export interface ActiveSlot {
+  report(): ActiveSlotReport;
+}
+
+export interface SlotScheduler {
+  after(delayMs: number, fn: () => void): Pick<Timer, 'cancel'>;
+}
+
+export class ActiveSlots {
+  readonly held = new Set<ActiveSlot>();
+  readonly #scheduler: SlotScheduler;
+  readonly #closing = new Set<Promise<unknown>>();
+
+  constructor(scheduler: SlotScheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  /** Notes that a closed session is still storing its position or dropping its temporary slots. */
+  noteClosing(work: Promise<unknown>): void {
+    const settled: Promise<unknown> = Promise.allSettled([work]).then(() =>
+      this.#closing.delete(settled),
+    );
+    this.#closing.add(settled);
+  }
+
+  async whenClosed(): Promise<void> {
+    if (this.#closing.size === 0) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.#scheduler.after(CLOSING_MS_MAX, resolve);
+      void Promise.all(this.#closing).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  /** A client that has just disconnected expects to find its slot inactive, so this waits for closed sessions. */
+  async report(): Promise<readonly ActiveSlotReport[]> {
+    await this.whenClosed();
+    return Array.from(this.held, (slot) => slot.report());
+  }
+}
