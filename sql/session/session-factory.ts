@@ -25,7 +25,7 @@ import { NodeMemory } from '../exec/node-memory.ts';
 import { RunQueue } from '../exec/run-queue.ts';
 import { WatchFeeds } from '../coord/watch/feed-registry.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { LeaderRunBackoff } from './run/row-program.ts';
 import { PeerPrograms } from './run/peer-programs.ts';
@@ -68,6 +68,7 @@ import { filterDecoder } from '../plan/filters/filter-codec.ts';
 import { SessionState } from './state/session-state.ts';
 import { answerPeers } from './activity/peer-sessions.ts';
 import type { NodeId } from '../../src/base/ids.ts';
+import { runSubscription } from './apply/subscription-worker.ts';
 import { SubscriptionScheduler } from './subscriptions/subscription-scheduler.ts';
 import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
 import { ActiveSlots } from '../replication/slots/active-slots.ts';
@@ -173,8 +174,8 @@ export class SqlSessionFactory implements SessionFactory {
       ...ofNode,
     }));
     this.#shared = this.#databases.first;
-    this.subscriptions = new SubscriptionScheduler(this.#shared, () =>
-      Promise.reject(notSupported('this release cannot apply the changes of a subscription')),
+    this.subscriptions = new SubscriptionScheduler(this.#shared, (run) =>
+      runSubscription(this.#shared, run),
     );
     this.#databases.onNewRoles = (roles) => {
       this.coord.onRoles(roles);

@@ -45,6 +45,11 @@ export interface BulkSizes {
   /** The size of a change feed's pages and batches, and how much it sorts in memory before it spills. */
   readonly feedBatchBytes: number;
   readonly feedSpoolBytes: number;
+  /** A batch of a subscription's initial copy ends at either limit. */
+  readonly copyBatchBytes: number;
+  readonly copyBatchRows: number;
+  /** A publisher's transaction with more bytes of messages is not kept in memory, but applied in such segments. */
+  readonly sourceSegmentBytes: number;
 }
 
 export const bulkSizes: BulkSizes = {
@@ -65,4 +70,7 @@ export const bulkSizes: BulkSizes = {
   rowLocks: 100_000,
   feedBatchBytes: 1 << 20,
   feedSpoolBytes: 8 << 20,
+  copyBatchBytes: 8 << 20,
+  copyBatchRows: 200_000,
+  sourceSegmentBytes: 4 << 20,
 };

@@ -21,6 +21,7 @@
  *   0x02 'a' <table>                    the number of changed rows in the table (sql/statistics)
  *   0x02 't' <table>                    the table's automatically collected statistics
  *   0x02 'S' <subscription> ...         the state of a subscription (subscription-rows.ts)
+ *   0x02 'J' <subscription> <table> ... the keys that an unfinished initial copy has written (copy-journal.ts)
  *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
  *
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on
@@ -193,6 +194,10 @@ export function statisticsKey(tableId: number): Key {
 
 export function subscriptionKey(oid: number): Key {
   return (SUBSCRIPTIONS_SPAN.start + encodeId(oid)) as Key;
+}
+
+export function copyJournalKey(subscription: number, tableId: number): Key {
+  return (ROOT + 'J' + encodeId(subscription) + encodeId(tableId)) as Key;
 }
 
 function binary(text: string): string {

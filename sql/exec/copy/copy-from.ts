@@ -4,6 +4,7 @@
  * previous one is processed, which applies backpressure to the client. Errors report their location: `COPY t, line 3,
  * column a: "x"`.
  */
+import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -31,6 +32,8 @@ export interface CopyTarget {
   readonly defaults: readonly { readonly ordinal: number; readonly evaluate: () => Datum }[];
   readonly where: Predicate | undefined;
   readonly triggers: Pick<TriggerHost, 'unwritten'>;
+  /** Receives the primary key of each inserted row. */
+  readonly onInserted?: ((key: Key) => void) | undefined;
 }
 
 interface CopyPorts extends ExecPorts {
@@ -153,7 +156,7 @@ class Inserter {
 
   *#write(rows: readonly Row[], lines: readonly number[]): Steps<void> {
     if (rows.length === 0) return;
-    const { writer } = this.#target;
+    const { writer, onInserted } = this.#target;
     try {
       yield* writer.insert(rows, false);
     } catch (error) {
@@ -163,6 +166,7 @@ class Inserter {
       throw this.#input.withRowLocation(error, lines[failed] ?? 0, isEmpty);
     }
     this.count += rows.length;
+    if (onInserted !== undefined) rows.forEach((row, i) => onInserted(writer.writtenKey(row, i)));
   }
 }
 

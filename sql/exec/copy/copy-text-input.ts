@@ -85,7 +85,8 @@ export class TextCopyInput implements CopyInput {
   #valuesOf(record: CopyRecord): Datum[] {
     const { fields } = record;
     const { columns } = this.#source;
-    if (fields.length > columns.length) {
+    // A row without columns is an empty line.
+    if (fields.length > columns.length && record.text !== '') {
       throw this.#errors.ofRecord(badCopyFormat('extra data after last expected column'), record);
     }
     return columns.map((column, i) => {

@@ -95,6 +95,8 @@ export interface RowWatcher {
 
 export interface WriterPorts {
   readonly txn: KvTxn;
+  /** Answers the uniqueness checks in place of `txn`, for a caller that has read the keys in advance. */
+  readonly reads?: Pick<KvTxn, 'get' | 'getMany'> | undefined;
   /** If absent, every write to a `fenced_by` table is refused. */
   readonly lockGuard?: LockGuard | undefined;
   readonly lock: LockOptions;
@@ -385,7 +387,7 @@ export class TableWriter {
     requireNotRefused(this.table, 'update');
     if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
     else yield* evaluating(() => this.checkRow(after, 'update'));
-    const { txn, watcher } = this.#ports;
+    const { txn, reads = txn, watcher } = this.#ports;
     const { codec } = this;
     const wasWritten = watcher !== undefined && txn.wrote(key);
     const oldPieces = codec.piecesOfKey(key);
@@ -393,7 +395,7 @@ export class TableWriter {
     const isMoved = oldPieces !== newPieces;
     const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
     if (isMoved) {
-      const there = yield* wait(txn.get(newKey, codec.fence));
+      const there = yield* wait(reads.get(newKey, codec.fence));
       if (there !== undefined) throw this.#duplicate(this.table.primary, after);
       yield* wait(this.#writes.delete(key, codec.fence));
     }
@@ -518,7 +520,7 @@ export class TableWriter {
     after: Row,
     { oldPieces, newPieces }: Move,
   ): Steps<void> {
-    const { txn } = this.#ports;
+    const { txn, reads = txn } = this.#ports;
     const { fence } = this.codec;
     const old = index.entry(before, oldPieces);
     const next = index.entry(after, newPieces);
@@ -531,7 +533,7 @@ export class TableWriter {
       return;
     }
     if (next !== undefined && index.isExclusive(after)) {
-      const there = yield* wait(txn.get(next.key, fence));
+      const there = yield* wait(reads.get(next.key, fence));
       if (there !== undefined) throw this.#duplicate(index.index, after);
     }
     if (old !== undefined) yield* wait(this.#writes.delete(old.key, fence));
@@ -560,9 +562,9 @@ export class TableWriter {
     lock: LockOptions | undefined,
   ): Steps<readonly (Uint8Array | undefined)[]> {
     if (claims.length === 0) return [];
-    const { txn } = this.#ports;
+    const { txn, reads = txn } = this.#ports;
     const keys = claims.map((claim) => claim.key);
-    if (lock === undefined) return yield* wait(txn.getMany(keys, this.codec.fence));
+    if (lock === undefined) return yield* wait(reads.getMany(keys, this.codec.fence));
     const rows = yield* wait(txn.lock(keys, this.codec.fence, lock));
     return rows.map((row) => row.value);
   }

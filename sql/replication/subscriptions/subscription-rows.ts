@@ -14,8 +14,9 @@ import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { subscriptionKey } from '../../catalog/store/catalog-keys.ts';
+import { copyJournalKey, subscriptionKey } from '../../catalog/store/catalog-keys.ts';
 import { rowsIn } from '../../catalog/store/txn-catalog.ts';
+import { CopyJournal } from '../apply/copy-journal.ts';
 
 export interface Claim {
   readonly node: NodeId;
@@ -41,6 +42,8 @@ type ErrorCounts = Readonly<Record<'apply' | 'sync', number>>;
 export interface Progress {
   /** Every source transaction whose commit record lies below this position is committed here. 0 at first. */
   readonly appliedLsn: bigint;
+  /** The number of applied deletes whose row did not exist. */
+  readonly deletesMissing?: number;
 }
 
 /** A table that the subscription replicates, as in `pg_subscription_rel`. */
@@ -63,9 +66,11 @@ const NO_PROGRESS: Progress = { appliedLsn: 0n };
 
 /** Reads and writes the rows of one subscription, in the caller's transaction. */
 export class SubscriptionRows {
+  readonly #oid: number;
   readonly #prefix: Key;
 
   constructor(oid: number) {
+    this.#oid = oid;
     this.#prefix = subscriptionKey(oid);
   }
 
@@ -119,6 +124,14 @@ export class SubscriptionRows {
     return wait(txn.put(this.#key('progress'), encode(progress), undefined));
   }
 
+  *table(txn: KvTxn, tableId: number): Steps<SubscribedTable | undefined> {
+    return decode(yield* wait(txn.get(this.#key('tables', encodeId(tableId)), undefined)));
+  }
+
+  journalOf(tableId: number): CopyJournal {
+    return new CopyJournal(copyJournalKey(this.#oid, tableId));
+  }
+
   /** A table that was dropped keeps its row until the next REFRESH PUBLICATION. */
   *tables(txn: KvTxn): Steps<SubscribedTable[]> {
     const rows = yield* rowsIn(txn, prefixSpan(this.#key('tables')));
@@ -129,8 +142,10 @@ export class SubscriptionRows {
     return wait(txn.put(this.#key('tables', encodeId(table.tableId)), encode(table), undefined));
   }
 
-  removeTable(txn: KvTxn, tableId: number): Steps<void> {
-    return wait(txn.delete(this.#key('tables', encodeId(tableId)), undefined));
+  *removeTable(txn: KvTxn, tableId: number): Steps<void> {
+    if ((yield* this.table(txn, tableId))?.state !== 'r')
+      yield* this.journalOf(tableId).discard(txn);
+    yield* wait(txn.delete(this.#key('tables', encodeId(tableId)), undefined));
   }
 
   *removeAll(txn: KvTxn): Steps<void> {

@@ -249,7 +249,7 @@ export function* runUtility(
 }
 
 /** Collects result rows in memory, and forwards notices and parameter changes to the client. */
-class CollectingSink implements ResultSink {
+export class CollectingSink implements ResultSink {
   given: readonly ResultColumn[] | undefined;
   readonly rows: Row[] = [];
   readonly #ctx: Pick<SessionContext, 'settings' | 'sink'>;

@@ -33,6 +33,9 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     rowLocks: fewRowLocks(seed),
     feedBatchBytes: 400 << (seed % 4),
     feedSpoolBytes: 2000 << (seed % 3),
+    copyBatchBytes: 1000,
+    copyBatchRows: 5 << (seed % 3),
+    sourceSegmentBytes: 300 << (seed % 4),
   };
   const settings = {
     memoryTableBytes: around(20_000),

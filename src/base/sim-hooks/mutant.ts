@@ -40,6 +40,7 @@ export const RULES = [
   'RANGE-4',
   'RANGE-5',
   'RANGE-6',
+  'SUB-1',
   'TXN-1',
   'TXN-2',
   'TXN-3',
