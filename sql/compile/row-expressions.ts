@@ -73,6 +73,7 @@ export function contextIn(
   catalog: CatalogNames,
   notes?: QueryNotes,
   parameterTypes: readonly SqlType[] = [],
+  evalContext = FOLD_CONTEXT,
 ): BindContext {
   return new BindContext({
     text,
@@ -80,7 +81,7 @@ export function contextIn(
     parameters: new ParameterTypes(parameterTypes),
     bindQuery,
     checkerOf,
-    evalContext: FOLD_CONTEXT,
+    evalContext,
     notes,
   });
 }

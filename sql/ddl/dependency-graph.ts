@@ -31,28 +31,48 @@ import { kindOfDescriptor, referencesOf } from './object-kind.ts';
 import { idsUsedBy, withoutUserList } from './older-releases.ts';
 import { withNamedRelations } from './relation-literals.ts';
 
-/** Returns the keys and values that a descriptor contributes to the graph. */
+/** Returns the keys and values that a descriptor contributes to the graph, except for edges with `skipped` ids. */
 export function graphRowsOf(
   kinds: ObjectKinds,
   keys: DatabaseKeys,
   descriptor: Descriptor | undefined,
+  skipped?: ReadonlySet<number>,
 ): Map<Key, string> {
   const rows = new Map<Key, string>();
   if (descriptor === undefined) return rows;
   const { id } = descriptor;
-  const edges = referencesOf(kinds, descriptor);
+  for (const [other, shared] of edgesByOtherEnd(kinds, descriptor)) {
+    if (skipped?.has(other) !== true)
+      rows.set(keys.dependency('dependencies', other, id), encodeDependencies(shared));
+  }
+  for (const other of idsUsedBy(descriptor, referencesOf(kinds, descriptor)))
+    rows.set(keys.dependency('uses', other, id), String(id));
+  return rows;
+}
+
+function edgesByOtherEnd(kinds: ObjectKinds, descriptor: Descriptor): Map<number, Dependency[]> {
   const byOther = new Map<number, Dependency[]>();
-  for (const edge of edges) {
-    const other = otherEnd(edge, id);
-    if (other === id) continue;
+  for (const edge of referencesOf(kinds, descriptor)) {
+    const other = otherEnd(edge, descriptor.id);
+    if (other === descriptor.id) continue;
     if (!byOther.has(other)) byOther.set(other, []);
     must(byOther.get(other)).push(edge);
   }
-  for (const [other, shared] of byOther)
-    rows.set(keys.dependency('dependencies', other, id), encodeDependencies(shared));
-  for (const other of idsUsedBy(descriptor, edges))
-    rows.set(keys.dependency('uses', other, id), String(id));
-  return rows;
+  return byOther;
+}
+
+/** Returns the ids with which two versions of a descriptor have the same edges, so that these need no encoding. */
+function unchangedEnds(kinds: ObjectKinds, before: Descriptor, after: Descriptor): Set<number> {
+  const had = edgesByOtherEnd(kinds, before);
+  const isSame = (a: Dependency, b: Dependency | undefined): boolean =>
+    a.type === b?.type && isSameAddress(a.from, b.from) && isSameAddress(a.to, b.to);
+  const ids = new Set<number>();
+  for (const [other, edges] of edgesByOtherEnd(kinds, after)) {
+    const old = had.get(other);
+    if (old?.length === edges.length && edges.every((edge, i) => isSame(edge, old[i])))
+      ids.add(other);
+  }
+  return ids;
 }
 
 export function* storedGraphRows(catalog: TxnCatalog): Steps<Map<Key, string>> {
@@ -88,7 +108,9 @@ export function* updateGraph(
   if (isTemporaryId(id)) return;
   for (const edge of referencesOf(kinds, after)) rejectTemporaryDependency(id, otherEnd(edge, id));
   const { keys } = catalog;
-  yield* writeGraphRows(txn, graphRowsOf(kinds, keys, before), graphRowsOf(kinds, keys, after));
+  const same = before && after && unchangedEnds(kinds, before, after);
+  const had = graphRowsOf(kinds, keys, before, same);
+  yield* writeGraphRows(txn, had, graphRowsOf(kinds, keys, after, same));
 }
 
 /** Returns the edges that other descriptors have with the descriptor or object `id`, by descriptor, oldest first. */

@@ -79,6 +79,24 @@ function needsCascade({ reasons }: Target): boolean {
   return [...reasons].every((reason) => reason === 'normal' || reason === 'owner');
 }
 
+/** The edges around one descriptor. They are indexed because a publication can have thousands of parts. */
+interface Edges {
+  readonly all: readonly Dependency[];
+  readonly byEnd: ReadonlyMap<string, readonly Dependency[]>;
+}
+
+function indexed(edges: readonly Dependency[]): Edges {
+  const all = edges.filter(({ type }) => type !== 'embedded');
+  const byEnd = new Map<string, Dependency[]>();
+  for (const edge of all) {
+    for (const key of [addressKey(edge.from), addressKey(edge.to)]) {
+      if (!byEnd.has(key)) byEnd.set(key, []);
+      must(byEnd.get(key)).push(edge);
+    }
+  }
+  return { all, byEnd };
+}
+
 /** A depth-first search for everything that must be dropped with the named objects. */
 class DependentSearch {
   readonly #editor: SchemaEditor;
@@ -88,7 +106,7 @@ class DependentSearch {
   readonly #wholes = new Set<number>();
   /** The objects whose visit has ended. Each comes after its dependents. */
   readonly #finished: Target[] = [];
-  readonly #edges = new Map<number, readonly Dependency[]>();
+  readonly #edges = new Map<number, Edges>();
 
   constructor(editor: SchemaEditor, named: readonly Address[]) {
     this.#editor = editor;
@@ -121,7 +139,7 @@ class DependentSearch {
     const isWhole = holder !== undefined && isSameAddress(addressOf(holder), address);
     const isOwn = (end: Address): boolean =>
       isSameAddress(end, address) || (isWhole && end.kind === 'column' && end.id === address.id);
-    const edges = (yield* this.#edgesOf(object)).filter(
+    const edges = (yield* this.#edgesOf(object, isWhole)).filter(
       ({ from, to }) => isOwn(from) !== isOwn(to),
     );
     const outgoing = (wanted: DependencyType): Address | undefined =>
@@ -151,12 +169,16 @@ class DependentSearch {
     this.#finished.push(target);
   }
 
-  *#edgesOf({ address: { id }, kind, value }: CatalogObject): Steps<readonly Dependency[]> {
-    let declared = this.#edges.get(id);
-    if (declared === undefined) {
-      declared = (yield* edgesAround(this.#editor, id)).filter(({ type }) => type !== 'embedded');
-      this.#edges.set(id, declared);
+  *#edgesOf(
+    { address, kind, value }: CatalogObject,
+    isWhole: boolean,
+  ): Steps<readonly Dependency[]> {
+    let edges = this.#edges.get(address.id);
+    if (edges === undefined) {
+      edges = indexed(yield* edgesAround(this.#editor, address.id));
+      this.#edges.set(address.id, edges);
     }
+    const declared = isWhole ? edges.all : (edges.byEnd.get(addressKey(address)) ?? []);
     return [...declared, ...(yield* kind.impliedDependencies(this.#editor, value))];
   }
 

@@ -9,6 +9,7 @@ import { bindTarget } from '../binder/queries/from.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
+import { startOf } from '../binder/start-of.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { ROW_REVISION, SYSTEM_COLUMNS } from '../catalog/catalog-names.ts';
 import type { TableDescriptor, ViewUse } from '../catalog/descriptors.ts';
@@ -16,14 +17,16 @@ import { columnsByName } from '../catalog/descriptors.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import type { RowFilter } from '../catalog/publications.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
-import { namesIn, textInIndex } from '../catalog/tables/index-parts.ts';
+import { textInIndex } from '../catalog/tables/index-parts.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { bindRow, contextIn } from '../compile/row-expressions.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Expr } from '../parser/ast/ast.ts';
-import { columnRefs } from '../parser/ast/column-names.ts';
+import { columnNames, columnRefs } from '../parser/ast/column-names.ts';
 import { hasQuery } from '../parser/ast/nodes.ts';
+import { nodesIn } from '../routines/body-nodes.ts';
+import type { SqlType } from '../types/sql-type.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
 import { decodeText, encodeText } from '../types/text-format.ts';
 import { namedPart, userTypeName } from '../types/user-types.ts';
@@ -42,8 +45,8 @@ export function storedRowFilter(
 ): RowFilter {
   const table = { ...given, family: undefined };
   const notes = new QueryNotes();
-  const ctx = contextIn(text, names, notes);
-  const refused = (detail: string, position = expr.position): SqlError =>
+  const ctx = contextIn(text, names, notes, [], evalContext);
+  const refused = (detail: string, position = startOf(expr)): SqlError =>
     ctx.refused('invalid publication WHERE expression', position).with({ detail });
   const visible = columnsByName(table);
   const isColumn = (name: string | undefined): boolean => visible.some((c) => c.name === name);
@@ -59,18 +62,29 @@ export function storedRowFilter(
   }
   const { tables, columns } = bindTarget(ctx, table);
   const binder = new ExpressionBinder(ctx, new Scope({ tables, columns }).in('WHERE'));
-  const problem = userObjectIn(binder.condition(expr, 'PUBLICATION WHERE'), notes.uses(), names);
+  const scalar = binder.condition(expr, 'PUBLICATION WHERE');
+  const refs = columnNames(expr);
+  const named = visible.filter(({ name }) => refs.includes(name));
+  const usesWholeRow =
+    named.length < refs.length ||
+    nodesIn(expr).some((node: Partial<Expr>) => node.kind === 'star ref');
+  // The binder replaces the domain of a column with its base type.
+  const problem =
+    usesWholeRow || named.some(hasUserType) ? USER_TYPE : userObjectIn(scalar, notes.uses(), names);
   if (problem !== undefined) throw refused(problem);
 
   const fixed = withFixedLiterals(expr, ctx, evalContext);
   if (!isImmutable(withoutLiteralCasts(bindRow(table, fixed, text, 'WHERE').scalar)))
     throw refused(MUTABLE);
-  const sql = textInIndex(fixed);
-  const named = visible.filter(({ name }) => namesIn(sql).includes(name));
-  return { sql, columns: named.map(({ id, name }) => ({ id, name })) };
+  return { sql: textInIndex(fixed), columns: named.map(({ id, name }) => ({ id, name })) };
 }
 
 const MUTABLE = 'User-defined or built-in mutable functions are not allowed.';
+const USER_TYPE = 'User-defined types are not allowed.';
+
+function hasUserType({ type }: { readonly type: SqlType }): boolean {
+  return userTypeName(namedPart(type)) !== undefined;
+}
 
 /** Returns the error detail for a user-defined object that the filter needs, if there is one. */
 function userObjectIn(
@@ -83,9 +97,7 @@ function userObjectIn(
   if (used.some((each) => each?.kind === 'routine' && each.word === 'operator'))
     return 'User-defined operators are not allowed.';
   if (namespaces.has('routine')) return MUTABLE;
-  const hasUserType = ({ type }: Scalar): boolean => userTypeName(namedPart(type)) !== undefined;
-  if (namespaces.has('type') || someScalar(scalar, hasUserType))
-    return 'User-defined types are not allowed.';
+  if (namespaces.has('type') || someScalar(scalar, hasUserType)) return USER_TYPE;
   const hasUserCollation = ({ type }: Scalar): boolean =>
     (type.collation?.oid ?? 0) >= FIRST_OBJECT_ID;
   if (namespaces.has('collation') || someScalar(scalar, hasUserCollation))

@@ -119,6 +119,7 @@ class Graph {
       () => this.#cast(),
       () => this.#trigger(),
       () => this.#policy(),
+      () => this.#publication(),
       () => this.#index(),
       () => this.#column('default'),
       () => this.#column('generated'),
@@ -362,6 +363,25 @@ insert into ${ref} values (1, 1)`;
       { sql: `drop statistics ${ref}` },
       rename(`alter statistics ${ref} rename`, name),
       comment(`statistics ${ref}`),
+    ]);
+  }
+
+  /** A publication of schemas cannot have column lists, so it gets a row filter instead. */
+  #publication(): void {
+    const table = this.#dice.pick(this.#tables);
+    const name = this.#name('publication');
+    const target = `publication ${name}`;
+    const rest = this.#dice.pick([
+      '(id, amount)',
+      `where (${this.#dice.pick(table.integers)} > 0), tables in schema ${this.#dice.pick(this.#schemas)}`,
+    ]);
+    const ddl = `create ${target} for table ${table.ref} ${rest} with (publish_via_partition_root);
+      alter ${target} owner to ${this.#dice.pick(this.#roles)}`;
+    const probe = `select schemaname, tablename, rowfilter from pg_publication_tables where pubname = '${name}'`;
+    this.#add(name, ddl, probe, [
+      { sql: `drop ${target}` },
+      rename(`alter ${target} rename`, name),
+      comment(target),
     ]);
   }
 

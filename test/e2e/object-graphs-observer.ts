@@ -38,6 +38,9 @@ const OBJECTS = [
    where oid >= ${FIRST_USER_OID}`,
   `select concat('trigger ', tgname, ' on ', tgrelid::regclass) from pg_trigger where not tgisinternal`,
   `select concat('policy ', polname, ' on ', polrelid::regclass) from pg_policy`,
+  `select concat('publication ', pubname, ${owner('pubowner')}) from pg_publication`,
+  `select pg_describe_object('pg_publication_rel'::regclass, oid, 0) from pg_publication_rel`,
+  `select pg_describe_object('pg_publication_namespace'::regclass, oid, 0) from pg_publication_namespace`,
   `select concat('cast ', castsource::regtype, ' to ', casttarget::regtype) from pg_cast
    where oid >= ${FIRST_USER_OID}`,
   `select concat('comment on ', pg_describe_object(classoid, objoid, objsubid)) from pg_description

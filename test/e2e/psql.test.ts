@@ -35,7 +35,7 @@ describe.skipIf(!hasPsql)(hasPsql ? 'psql' : 'psql: skipped, it is not installed
     (await psql(cluster.node(node), script, { args: ['-A', '-t', '-q'] })).output;
 
   describe.each([1, 2, 3])('node %i', (id) => {
-    it.each(['basics', 'transactions', 'errors', 'copy', 'describe', 'policies'])(
+    it.each(['basics', 'transactions', 'errors', 'copy', 'describe', 'policies', 'publications'])(
       '%s: output matches PostgreSQL',
       async (name) => {
         const script = fs.readFileSync(path.join(SCRIPTS, `${name}.sql`), 'utf8');

@@ -21,6 +21,8 @@ const CATALOG_QUERIES = [
   'SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE NOT tgisinternal',
   'SELECT inhrelid::regclass, inhparent::regclass FROM pg_inherits',
   'SELECT * FROM pg_policies',
+  'SELECT pubname, pubowner::regrole, puballtables, pubupdate, pubviaroot FROM pg_publication',
+  'SELECT * FROM pg_publication_tables',
   `SELECT oid::regclass, pg_get_viewdef(oid) FROM pg_class WHERE ${OWN} AND relkind IN ('v', 'm')`,
   `SELECT oid::regtype, typtype, typowner::regrole, typacl, typbasetype::regtype FROM pg_type WHERE ${OWN}`,
   'SELECT enumtypid::regtype, enumlabel FROM pg_enum',

@@ -222,6 +222,16 @@ it.each([CLUSTER, RESTORE])('completes the catalog of an older release in %s', a
   await expect(linesOf(session, 'DROP SEQUENCE s')).rejects.toMatchObject({ sqlState: '2BP01' });
 });
 
+it('restores publications with a database, and applies the live ones to a restored table', async () => {
+  const script = `> create schema s
+> create table s.keyless (a int)
+> create table t (gone int, a int primary key, b int)
+> alter table t drop column gone
+> create publication of_schema for tables in schema s, public
+> create publication listed for table t (a) where (b > 0)`;
+  expect(await restoreDifferences(script)).toEqual([]);
+});
+
 it.each(['dependency-graph'])('restores the final state of the script %s', async (name) => {
   const script = readFileSync(new URL(`../../../golden/sql/${name}.txt`, import.meta.url), 'utf8');
   expect(await restoreDifferences(script)).toEqual([]);
