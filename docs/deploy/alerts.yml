@@ -268,6 +268,29 @@ groups:
         annotations:
           summary: |-
             The backup to {{ $labels.location }} has a change feed that is {{ $value | humanizeDuration }} behind.
+      - alert: QuorateSubscriptionStopped
+        expr: |
+          max by (job, database, subscription) (quorate_subscription_info{state="stopped"}) > 0
+        labels: { condition: subscription-stopped, severity: warning }
+        annotations:
+          summary: |-
+            Subscription {{ $labels.subscription }} in database {{ $labels.database }} has stopped after an error. Run "quorate doctor".
+      - alert: QuorateSubscriptionRetrying
+        expr: |
+          max by (job, database, subscription) (quorate_subscription_info{state="retrying"}) > 0
+        for: 1m
+        labels: { condition: subscription-retrying, severity: warning }
+        annotations:
+          summary: |-
+            Subscription {{ $labels.subscription }} in database {{ $labels.database }} is retrying after an error. See quorate_subscriptions.
+      - alert: QuorateSubscriptionBehind
+        expr: |
+          max by (job, database, subscription) (quorate_subscription_lag_seconds) > 60
+        for: 1m
+        labels: { condition: subscription-behind, severity: warning }
+        annotations:
+          summary: |-
+            Subscription {{ $labels.subscription }} in database {{ $labels.database }} is {{ $value | humanizeDuration }} behind its publisher.
       - alert: QuorateNodeWarning
         expr: |
           quorate_warnings > 0
@@ -275,4 +298,4 @@ groups:
         labels: { condition: node-warning, severity: warning }
         annotations:
           summary: |-
-            {{ $labels.instance }} has a warning, such as an expiring certificate. Run "quorate doctor".
+            {{ $labels.instance }} has a warning, such as an expiring certificate or replication slot. Run "quorate doctor".

@@ -44,7 +44,7 @@ export function* planSubscriptions(
 
 export function* writeSubscriptionRows(
   { ports: { txn } }: SchemaEditor,
-  { cluster, ids }: Restore,
+  { cluster, ids, notices }: Restore,
   source: BackupDatabase,
 ): Steps<void> {
   for (const { oid } of subscriptionsIn(cluster.roles, source.oid)) {
@@ -52,8 +52,16 @@ export function* writeSubscriptionRows(
     const rows = new SubscriptionRows(ids.of(oid));
     yield* rows.writeProgress(txn, progress);
     for (const table of tables) {
-      if (source.descriptors.has(table.tableId))
-        yield* rows.writeTable(txn, { ...table, tableId: ids.of(table.tableId) });
+      const name = source.descriptors.get(table.tableId)?.name;
+      if (name === undefined) continue;
+      // The journal of an unfinished copy has the keys of the old table, so the worker cannot undo that copy.
+      const isPartial = table.state === 'd';
+      if (isPartial)
+        notices.add(
+          `table "${name}" was being copied: empty it before you enable its subscription`,
+        );
+      const start = isPartial && ({ state: 'i', rowsCopied: 0 } as const);
+      yield* rows.writeTable(txn, { ...table, ...start, tableId: ids.of(table.tableId) });
     }
   }
 }

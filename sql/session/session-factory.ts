@@ -73,6 +73,7 @@ import { SubscriptionScheduler } from './subscriptions/subscription-scheduler.ts
 import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
 import { ActiveSlots } from '../replication/slots/active-slots.ts';
 import { requireReplicationRole } from './replication/slot-access.ts';
+import { withTwoWayCheck } from './subscriptions/two-way-check.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -174,8 +175,9 @@ export class SqlSessionFactory implements SessionFactory {
       ...ofNode,
     }));
     this.#shared = this.#databases.first;
-    this.subscriptions = new SubscriptionScheduler(this.#shared, (run) =>
-      runSubscription(this.#shared, run),
+    this.subscriptions = new SubscriptionScheduler(
+      this.#shared,
+      withTwoWayCheck(this.#shared, (run) => runSubscription(this.#shared, run)),
     );
     this.#databases.onNewRoles = (roles) => {
       this.coord.onRoles(roles);

@@ -134,6 +134,7 @@ class Graph {
       () => this.#column('typed'),
     );
     while (makers.length > 0) makers.splice(dice.int(0, makers.length - 1), 1)[0]!();
+    this.#subscription();
   }
 
   #name(prefix: string): string {
@@ -185,6 +186,20 @@ class Graph {
       ...drops(`drop owned by ${name}`),
       { sql: `reassign owned by ${name} to current_user` },
       rename(`alter role ${name} rename`, name),
+    ]);
+  }
+
+  /** It has no slot, so that it can be dropped in a transaction and without a publisher. */
+  #subscription(): void {
+    const name = this.#name('subscription');
+    const target = `subscription ${name}`;
+    const ddl = `create ${target} connection 'host=publisher' publication p with (connect = false, slot_name = none);
+      alter ${target} owner to ${this.#roles[1]}`;
+    this.#add(name, ddl, undefined, [
+      { sql: `drop ${target}` },
+      { sql: `alter ${target} owner to ${this.#roles[0]}` },
+      rename(`alter ${target} rename`, name),
+      comment(target),
     ]);
   }
 

@@ -29,6 +29,7 @@ const OBJECTS = [
   `select concat('schema ', nspname, ${owner('nspowner')}) from pg_namespace`,
   `select concat('role ', rolname) from pg_roles`,
   `select concat('extension ', extname) from pg_extension`,
+  `select concat('subscription ', subname, ${owner('subowner')}) from pg_subscription`,
   `select concat('statistics ', stxname) from pg_statistic_ext`,
   `select concat('column ', attrelid::regclass, '.', attname, ' ', format_type(atttypid, atttypmod),
      case when atthasdef then ' with default' end)

@@ -49,6 +49,12 @@ async function compare(seed: number, admin: Observer, url: string): Promise<read
     await postgres.rows('set jit = off');
     return await new GraphComparison(seed, [postgres, quorate]).run();
   } finally {
+    // A subscription would keep the database from being dropped.
+    await postgres.attempt('rollback');
+    const { lines } = await postgres.attempt(
+      'select subname from pg_subscription join pg_database d on d.oid = subdbid where datname = current_database()',
+    );
+    for (const name of lines) await postgres.attempt(`drop subscription ${name}`);
     await Promise.all([postgres.close(), quorate.close()]);
     await server.close();
     await admin.rows(`drop database ${DATABASE}`);

@@ -7,6 +7,7 @@ import { whyNoPostgres } from '../../bench/peers/postgres.ts';
 import type { PostgresVersion } from '../support/real-postgres.ts';
 import { wantsProgram } from '../support/real-postgres.ts';
 import { SECURED, Servers } from './replication/servers.ts';
+import { testSubscriptionSecrets } from './replication/subscription-secrets.ts';
 
 const versions = (['15', '18'] satisfies PostgresVersion[]).filter((version) =>
   wantsProgram(`replication with PostgreSQL ${version}`, whyNoPostgres(version)),
@@ -23,6 +24,7 @@ describe.runIf(versions.includes('15'))('logical replication', () => {
 
   // These tests run at the same time. They must take `onTestFinished` from their context.
   describe.concurrent('while all servers run', () => {
+    testSubscriptionSecrets(shared);
     it('every server has the role that needs a password', async () => {
       for (const server of ['quorate', ...versions] as const) {
         const database = await shared().createDatabase(server, 'first');

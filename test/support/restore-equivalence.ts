@@ -31,6 +31,8 @@ const CATALOG_QUERIES = [
   `SELECT nspname, nspowner::regrole, nspacl, obj_description(oid, 'pg_namespace') FROM pg_namespace`,
   `SELECT extname, extowner::regrole, obj_description(oid, 'pg_extension') FROM pg_extension`,
   'SELECT defaclrole::regrole, defaclnamespace::regnamespace, defaclacl FROM pg_default_acl',
+  `SELECT subname, subowner::regrole, subconninfo, subpublications, obj_description(s.oid, 'pg_subscription')
+     FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()`,
   'SELECT * FROM pg_sequences',
   `SELECT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclassid, refobjid, refobjsubid),
      deptype FROM pg_depend WHERE objid >= 16384 AND classid <> 'pg_trigger'::regclass`,

@@ -97,8 +97,9 @@ export class SubscriptionOptions {
   }
 
   #refuseUnsupported(): void {
-    // PostgreSQL ignores this option if the owner is a superuser.
+    // These options protect against owners that are not superusers, so only their syntax is checked.
     this.flag('password_required');
+    this.flag('run_as_owner');
     if (this.flag('two_phase') === true) {
       const hint = 'Without it, a prepared transaction is applied when it commits.';
       throw notSupported('the subscription option two_phase is not supported', hint);
@@ -106,10 +107,6 @@ export class SubscriptionOptions {
     if (this.flag('failover') === true) {
       const hint = 'Create the slot on the publisher with failover, and set create_slot = false.';
       throw notSupported('the subscription option failover is not supported', hint);
-    }
-    if (this.flag('run_as_owner') === false) {
-      const hint = "Changes are applied with the privileges of the subscription's owner.";
-      throw notSupported('run_as_owner = false is not supported', hint);
     }
   }
 

@@ -2,7 +2,7 @@
  * Runs the workers of one subscription, one after the other, for as long as this node has its claim. After a transient
  * error it starts the next worker with back-off. It records any other error in the claim, which stops the subscription.
  */
-import type { Logger, Scheduler } from '../../../src/base/env/env.ts';
+import type { Logger } from '../../../src/base/env/env.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { resumeHint, workerErrorOf } from '../../replication/subscriptions/subscription-errors.ts';
 import type { WorkerError } from '../../replication/subscriptions/subscription-rows.ts';
@@ -14,6 +14,7 @@ import type {
 import { SubscriptionStopped } from '../../replication/subscriptions/worker-api.ts';
 import type { SessionEnv } from '../session-env.ts';
 import type { SubscriptionClaims } from './subscription-claims.ts';
+import { pause } from './pause.ts';
 
 const FIRST_PAUSE_MS = 100;
 /** PostgreSQL's default for `wal_retrieve_retry_interval`. A worker that has run this long resets the back-off. */
@@ -21,9 +22,7 @@ const PAUSE_MS_MAX = 5000;
 /** An error that repeats is logged again after this time. */
 const LOG_AGAIN_MS = 60_000;
 
-export interface RunnerPorts {
-  readonly clock: SessionEnv['clock'];
-  readonly scheduler: Pick<Scheduler, 'after'>;
+export interface RunnerPorts extends Pick<SessionEnv, 'clock' | 'scheduler'> {
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly claims: SubscriptionClaims;
   readonly worker: SubscriptionWorker;
@@ -50,7 +49,7 @@ export class SubscriptionRunner {
   constructor(ports: RunnerPorts, subscription: Subscription, token: string) {
     this.#ports = ports;
     this.#subscription = subscription;
-    // If an error cannot be recorded, the scheduler claims the subscription again, and the error repeats.
+    // An abort rejects the pause. If an error cannot be recorded, the scheduler claims the subscription again.
     this.ended = this.#run(token).catch(() => undefined);
   }
 
@@ -96,8 +95,7 @@ export class SubscriptionRunner {
       const hasWorked =
         status.phase !== 'connecting' && clock.monotonicMs() - startMs >= PAUSE_MS_MAX;
       if (hasWorked) pauseMs = FIRST_PAUSE_MS;
-      await this.#pause(pauseMs);
-      signal.throwIfAborted();
+      await pause(this.#ports, pauseMs, signal);
     }
   }
 
@@ -118,19 +116,6 @@ export class SubscriptionRunner {
   #logFields({ sqlState, text }: WorkerError): Record<string, unknown> {
     const { name, database } = this.#subscription;
     return { subscription: name, database, sqlState, error: text };
-  }
-
-  #pause(ms: number): Promise<void> {
-    const { signal } = this.#abort;
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timer.cancel();
-        signal.removeEventListener('abort', wake);
-        resolve();
-      };
-      const timer = this.#ports.scheduler.after(ms, wake);
-      signal.addEventListener('abort', wake);
-    });
   }
 }
 

@@ -30,6 +30,7 @@ import { runInOwnTransaction, runSchemaChange } from '../statements/schema-chang
 import { commitBlock } from '../statements/transaction-statements.ts';
 import { PublisherCommands, checkConnectionString } from './publisher-commands.ts';
 import { refreshSequences } from './refresh-sequences.ts';
+import { slotsIn, twoWayError } from './two-way-check.ts';
 
 /** How long a failed CREATE SUBSCRIPTION tries to drop the slot that it has created. */
 const CLEAN_UP_MS = 10_000;
@@ -113,6 +114,11 @@ class SubscriptionCommand {
       this.#notice('WARNING', SQLSTATE.UNDEFINED_OBJECT, `${subject} not exist on the publisher`);
     }
     const names = yield* wait(publisher.tables(subscription.publications));
+    if (subscription.isEnabled) {
+      const slots = yield* wait(slotsIn(this.#ctx.shared, subscription.database, this.#ctx.signal));
+      const refusal = yield* wait(twoWayError(publisher, slots, names));
+      if (refusal !== undefined) throw refusal;
+    }
     const write = (): Steps<void> =>
       this.#inTransaction(subscription, function* (editor, current) {
         const tableIds = yield* targetTables(editor, names);

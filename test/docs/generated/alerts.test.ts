@@ -91,7 +91,7 @@ const RULES: readonly Rule[] = [
   ['backup-behind', 'warning', behind('quorate_backup_restorable_age_seconds'), '1m', `${BACKUP} is ${DURATION} behind.`],
   ['feed-behind', 'warning', behind('quorate_backup_feed_lag_seconds'), '1m', `${BACKUP} has a change feed that is ${DURATION} behind.`],
   ['subscription-stopped', 'warning', subscriptionIn('stopped'), '0m', `${SUBSCRIPTION} has stopped after an error. Run "quorate doctor".`],
-  ['subscription-retrying', 'warning', subscriptionIn('retrying'), '1m', `${SUBSCRIPTION} is retrying after an error. See quorate_subscriptions.`],
+  ['subscription-retrying', 'warning', subscriptionIn('retrying'), '1m', `${SUBSCRIPTION} is retrying after an error. Run "quorate doctor".`],
   ['subscription-behind', 'warning', `max by (job, database, subscription) (quorate_subscription_lag_seconds) > ${T.subscriptionLagMs / 1000}`, '1m', `${SUBSCRIPTION} is ${DURATION} behind its publisher.`],
   ['node-warning', 'warning', 'quorate_warnings > 0', '1m', `${NODE} has a warning, such as an expiring certificate or replication slot. Run "quorate doctor".`],
 ];

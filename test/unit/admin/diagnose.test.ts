@@ -218,3 +218,18 @@ it('is unavailable if no node serves, or if no node reaches a majority', () => {
   expect(summaryOf([1, 2, 3].map(alone))).toMatch(/^unavailable, no-quorum critical/);
   expect(summaryOf([node(1), node(2), alone(3)])).toMatch(/^degraded, partition warning/);
 });
+
+it.each([
+  [{ state: 'streaming', lagMs: 59_000 }, []],
+  [{ state: 'retrying' }, []],
+  [{ state: 'streaming', lagMs: 180_000 }, ['is 3 min behind its publisher']],
+  [{ state: 'retrying', error: 'error 08006' }, ['is retrying after error 08006']],
+  [
+    { state: 'stopped', error: 'error 23505', hint: 'Run SKIP.' },
+    ['has stopped with error 23505', 'Run SKIP.'],
+  ],
+] as const)('diagnoses a subscription that reports %j', (status, parts) => {
+  const found = findings({ subscriptions: [{ database: 'shop', name: 'move', ...status }] });
+  expect(found).toHaveLength(Math.min(parts.length, 1));
+  for (const part of parts) expect(found[0]).toContain(part);
+});

@@ -13,9 +13,11 @@ import {
   verdictLine,
   withStatusSource,
 } from './verdict.ts';
+import { queryWithin } from './sql-source.ts';
 
 /** Pause between the two status requests. The first request makes the nodes measure their round-trip times. */
 const MEASURE_MS = 1000;
+const ERRORS_MS = 10_000;
 /** Scripts written for earlier releases look for this line. */
 const NO_PROBLEMS = 'nothing to mend';
 
@@ -28,7 +30,10 @@ export function runDoctor(flags: StatusFlags): Promise<number> {
     }
     const isAvailable = ['healthy', 'degraded'].includes(assess(survey).verdict);
     const assessment = assess(survey, isAvailable ? await catalogFindings(source) : []);
-    const notes = backupNotes(survey.nodes.flatMap(({ status }) => status ?? []));
+    const notes = [
+      ...backupNotes(survey.nodes.flatMap(({ status }) => status ?? [])),
+      ...(isAvailable ? await subscriptionNotes(source, assessment.findings) : []),
+    ];
     const problems = assessment.findings.filter(isProblem);
     if (flags.json) printJson({ ...assessment, notes });
     else {
@@ -53,4 +58,23 @@ async function catalogFindings(source: StatusSource): Promise<readonly Finding[]
     (error: unknown) => [`the catalogs could not be checked: ${(error as Error).message}`],
   );
   return texts.map((text) => ({ id: 'catalog', severity: 'warning', text }));
+}
+
+/** Returns the errors of subscriptions. They can contain rows, so status reports omit them and SQL checks the role. */
+async function subscriptionNotes(
+  source: StatusSource,
+  findings: readonly Finding[],
+): Promise<string[]> {
+  const hasErrors = findings.some(
+    ({ id }) => id === 'subscription-stopped' || id === 'subscription-retrying',
+  );
+  const client = hasErrors ? await source.sql() : undefined;
+  if (client === undefined) return [];
+  const text = `SELECT s.name, d.datname, s.error FROM pg_catalog.pg_stat_get_subscriptions() s
+    JOIN pg_catalog.pg_database d ON d.oid = s.subdbid WHERE s.error IS NOT NULL`;
+  const { rows } = await queryWithin(client, text, ERRORS_MS).catch(() => ({ rows: [] }));
+  return rows.map(
+    ([name, database, error]) =>
+      `subscription ${name} in database ${database}: ${error?.replaceAll('\n', ' ')}`,
+  );
 }
