@@ -1,6 +1,6 @@
 /**
  * Runs a MinIO server on a free loopback port, as a real S3 server for tests. The program is found through the `MINIO`
- * variable, on the PATH, or where `.ci/run` installs it. Its update check, web console and call home are disabled.
+ * variable or on the PATH. Its update check, web console and call home are disabled.
  */
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -13,7 +13,6 @@ import { AwsClient } from 'aws4fetch';
 import { freePort } from './free-ports.ts';
 import { ProcessGuard } from './process-cluster-guard.ts';
 import { until } from './process-cluster.ts';
-import { ROOT } from './project-root.ts';
 
 const MISSING = 'MinIO, which is not on the PATH (MINIO may name it)';
 
@@ -22,8 +21,7 @@ export const MINIO_PASSWORD = 'test/secret+key';
 
 function findMinio(): string | undefined {
   const dirs = (process.env.PATH ?? '').split(path.delimiter);
-  const candidates = [...dirs, path.join(ROOT, 'node_modules/.cache/minio/bin')];
-  return process.env.MINIO ?? candidates.map((dir) => path.join(dir, 'minio')).find(fs.existsSync);
+  return process.env.MINIO ?? dirs.map((dir) => path.join(dir, 'minio')).find(fs.existsSync);
 }
 
 /** Returns whether S3 tests should run, and prints a notice if they are skipped. In CI they always run. */
