@@ -38,6 +38,7 @@ const SHARED = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   setupFiles: [
+    'test/support/child-environment.ts',
     'test/support/equal-bytes.ts',
     'test/support/late-optimization.ts',
     'test/support/property-seed.ts',

@@ -1,6 +1,6 @@
 /**
  * Makes V8 wait about eight times as long before it optimizes a function. Tests run much code only moderately often,
- * and compiling that costs more CPU time than it saves. Child processes do not inherit the flag.
+ * and compiling that costs more CPU time than it saves. `program-preload.cjs` sets the flag in child processes.
  */
 import { setFlagsFromString } from 'node:v8';
 

@@ -28,7 +28,8 @@ export const MAIN = path.join(
 );
 const HOST = '127.0.0.1';
 const WAIT_MAX_MS = 60_000;
-const POLL_MS = 20;
+/** The pause after a poll is a multiple of the poll's duration, so that expensive polls do not keep a core busy. */
+const POLL = { factor: 10, minMs: 20, maxMs: 120 };
 
 export interface ClusterNode {
   readonly id: number;
@@ -79,11 +80,13 @@ export async function until<T>(
 ): Promise<T> {
   const deadline = performance.now() + WAIT_MAX_MS;
   for (;;) {
+    const askedMs = performance.now();
     const answer = await ask();
     if (answer !== undefined && answer !== false) return answer;
     if (performance.now() > deadline)
       throw new Error(`timed out waiting for: ${what}${onGiveUp()}`);
-    await pause(POLL_MS);
+    const pauseMs = (performance.now() - askedMs) * POLL.factor;
+    await pause(Math.min(Math.max(pauseMs, POLL.minMs), POLL.maxMs));
   }
 }
 

@@ -39,8 +39,10 @@ export async function installNodePackages(folder = ''): Promise<void> {
   // npm prefers this file to package-lock.json.
   const shrinkwrap = path.join(cwd, 'npm-shrinkwrap.json');
   fs.writeFileSync(shrinkwrap, await lockWithAddresses(cwd));
+  // Tests run without NODE_EXTRA_CA_CERTS (`child-environment.ts`), but the registry may need it.
+  const env = { NODE_EXTRA_CA_CERTS: process.env.REGISTRY_CA_CERTS, ...process.env };
   try {
-    await run('npm', ['ci', ...NPM_FLAGS], { cwd });
+    await run('npm', ['ci', ...NPM_FLAGS], { cwd, env });
   } finally {
     fs.rmSync(shrinkwrap);
   }
