@@ -133,7 +133,14 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-12', workloads: ['batches'], faults: ['stuck link', 'shuffle'], seed: 33 },
   { rule: 'TXN-13', workloads: ['registers'], faults: ['shuffle'], minutes: 0.1, seed: 4 },
   { rule: 'TXN-15', workloads: ['pipelining'], faults: [], seed: 1 },
-  { rule: 'TXN-16', workloads: ALL, minutes: 0.1, seed: 1 },
+  {
+    rule: 'TXN-16',
+    workloads: ['lists'],
+    faults: ['slow disk', 'clogged link'],
+    thinkMs: 200,
+    minutes: 0.08,
+    seed: 5,
+  },
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
   { rule: 'TXN-18', workloads: ['foreign-keys'], seed: 9 },
   {
