@@ -43,6 +43,7 @@ export class ChaosClients {
   readonly #random: Random;
   readonly #availability: Availability;
   readonly #history: number;
+  readonly #thinkMs: number;
   readonly #probes = new Map<number, pg.Client[]>();
   readonly #generations = Array.from({ length: BUCKETS }, () => 0);
   readonly #lengths = Array.from({ length: BUCKETS }, () => 0);
@@ -59,11 +60,13 @@ export class ChaosClients {
       readonly random: Random;
       readonly availability: Availability;
       readonly historyFile: string;
+      readonly thinkMs: number;
     },
   ) {
     this.#cluster = cluster;
     this.#random = options.random;
     this.#availability = options.availability;
+    this.#thinkMs = options.thinkMs;
     this.#history = fs.openSync(options.historyFile, 'w');
   }
 
@@ -160,6 +163,7 @@ export class ChaosClients {
       try {
         client ??= await connect(node);
         await this.#transaction(client, node.id);
+        if (this.#thinkMs > 0) await pause(this.#thinkMs);
       } catch (error) {
         const state = sqlStateOf(error);
         if (state !== undefined && !EXPECTED.has(state)) this.surprises.push(String(error));

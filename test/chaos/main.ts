@@ -39,6 +39,8 @@ interface Options {
   readonly nodes: number;
   readonly faults: readonly Fault[];
   readonly hasPgbench: boolean;
+  /** The pause of a list client between its transactions. */
+  readonly thinkMs: number;
   /** Directory in which the history and the nodes' logs are kept. */
   readonly dir: string;
 }
@@ -71,6 +73,7 @@ class Chaos {
         random: this.#random,
         availability: this.#availability,
         historyFile,
+        thinkMs: this.#options.thinkMs,
       });
       const pgbench = this.#options.hasPgbench ? new PgbenchLoad(cluster) : undefined;
       const stage = {
@@ -264,10 +267,15 @@ function readOptions(): Options {
       nodes: { type: 'string', default: '3' },
       faults: { type: 'string', default: FAULTS.join(',') },
       pgbench: { type: 'string', default: 'auto' },
+      think: { type: 'string', default: '0' },
       dir: { type: 'string' },
     },
   });
-  const numberOf = (name: 'minutes' | 'seed' | 'nodes', min: number, max: number): number => {
+  const numberOf = (
+    name: 'minutes' | 'seed' | 'nodes' | 'think',
+    min: number,
+    max: number,
+  ): number => {
     const value = Number(values[name]);
     return value >= min && value <= max
       ? value
@@ -287,6 +295,7 @@ function readOptions(): Options {
     nodes: numberOf('nodes', 3, 7),
     seed: numberOf('seed', 1, 0xffffffff),
     hasPgbench: values.pgbench !== 'off' && hasPgbench(),
+    thinkMs: numberOf('think', 0, 60_000),
     dir: values.dir ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chaos-')),
   };
 }

@@ -40,7 +40,7 @@ export class MemberChanges {
 
   constructor(stage: Stage) {
     this.#stage = stage;
-    this.#bank = new BankWorkload(stage.cluster);
+    this.#bank = new BankWorkload(stage.cluster, { isPaced: false });
   }
 
   /** Runs the membership scenario and returns the violations found. */

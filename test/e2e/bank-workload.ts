@@ -15,6 +15,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { withDeadline } from '../support/process-cluster.ts';
+import { WorkloadPace } from './workload-pace.ts';
 
 const ACCOUNTS = 40;
 const BALANCE = 1000;
@@ -51,22 +52,22 @@ export interface VerifyResult {
 
 export class BankWorkload {
   readonly #cluster: ProcessCluster;
-  readonly #thinkMs: number;
+  readonly #isPaced: boolean;
+  readonly #pace = new WorkloadPace();
   readonly #acknowledged = new Map<number, Transfer>();
   readonly #failed = new Set<number>();
   readonly #unknown = new Set<number>();
   readonly violations: string[] = [];
-  readonly #acksByNode = new Map<number, number>();
   readonly #readsByNode = new Map<number, number>();
   readonly #clients = new Set<WireClient>();
   #lastAcknowledged: Transfer | undefined;
   #runs: Promise<void>[] = [];
   #isStopping = false;
 
-  /** With `thinkMs`, each client pauses between its transactions, which leaves CPU time for another workload. */
-  constructor(cluster: ProcessCluster, thinkMs = 0) {
+  /** Paced clients run at full speed only around a call of `progress`. */
+  constructor(cluster: ProcessCluster, { isPaced = true } = {}) {
     this.#cluster = cluster;
-    this.#thinkMs = thinkMs;
+    this.#isPaced = isPaced;
   }
 
   /** Creates the tables, splits them into several ranges, and spreads the leaders over the nodes. */
@@ -140,18 +141,15 @@ export class BankWorkload {
    * Resolves once each given node has acknowledged `count` more transfers and has served a new read by its observer.
    */
   async progress(count: number, ...ids: number[]): Promise<void> {
-    const marks = ids.map((id) => {
-      const [acks, reads] = [this.#acksByNode.get(id) ?? 0, this.#readsByNode.get(id) ?? 0];
-      return { id, acks: acks + count, reads: reads + 2 };
-    });
-    for (const { id, acks, reads } of marks) {
-      await this.#cluster.until(`${count} transfers at node ${id}`, () => {
+    const readsAt = (id: number): number => this.#readsByNode.get(id) ?? 0;
+    const marks = ids.map((id) => ({ id, reads: readsAt(id) + 2 }));
+    await this.#pace.during(count, ids, (isReached) =>
+      this.#cluster.until(`${count} transfers at each of the nodes ${ids.join(', ')}`, () => {
         // Stop waiting as soon as an invariant is violated.
         if (this.violations.length > 0) return true;
-        const isServing = (this.#acksByNode.get(id) ?? 0) >= acks;
-        return isServing && (this.#readsByNode.get(id) ?? 0) >= reads;
-      });
-    }
+        return isReached() && marks.every(({ id, reads }) => readsAt(id) >= reads);
+      }),
+    );
   }
 
   /** Compares the outcomes that the clients recorded with the tables, read through the given node. */
@@ -186,7 +184,7 @@ export class BankWorkload {
   async #work(nodeId: number, worker: number): Promise<void> {
     let client: WireClient | undefined;
     for (let n = 1; !this.#isStopping; n++) {
-      if (this.#thinkMs > 0) await pause(this.#thinkMs);
+      if (this.#isPaced) await this.#pace.think(nodeId);
       client ??= await this.#connect(nodeId);
       if (client === undefined) continue;
       const id = worker * IDS_PER_WORKER + n;
@@ -196,7 +194,7 @@ export class BankWorkload {
         await STYLES[n % STYLES.length]?.(client, transfer, attempt);
         this.#acknowledged.set(id, transfer);
         this.#lastAcknowledged = transfer;
-        this.#acksByNode.set(nodeId, (this.#acksByNode.get(nodeId) ?? 0) + 1);
+        this.#pace.committed(nodeId);
       } catch (error) {
         const code = sqlStateOf(error);
         this.#checkError(error, `transfer ${id} at node ${nodeId}`);
@@ -211,7 +209,7 @@ export class BankWorkload {
   async #observe(nodeId: number): Promise<void> {
     let client: WireClient | undefined;
     while (!this.#isStopping) {
-      if (this.#thinkMs > 0) await pause(this.#thinkMs);
+      if (this.#isPaced) await this.#pace.think(nodeId);
       client ??= await this.#connect(nodeId);
       if (client === undefined) continue;
       // Take the last acknowledged transfer before the read begins. Strict serializability requires the read to see it.

@@ -23,6 +23,8 @@ it('survives a network partition, a killed leader and a clock jump, and reports 
     '2',
     '--pgbench',
     'off',
+    '--think',
+    '200',
     '--faults',
     faults,
     '--dir',

@@ -25,7 +25,8 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
 
   beforeAll(async () => {
     demo = await DemoConsole.start();
-    tab = await demo.open();
+    // Drawing the animations without a GPU keeps a core busy, so only the partition test turns them on.
+    tab = await demo.open({ reducedMotion: 'reduce' });
     await says('All 3 nodes are connected');
   });
   afterEach(() => expect(tab.mishaps).toEqual([]));
@@ -52,6 +53,8 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
   });
 
   it("in a partition only the majority commits, and the minority's log turns green after healing", async () => {
+    await tab.page.emulateMedia({ reducedMotion: 'no-preference' });
+    onTestFinished(() => tab.page.emulateMedia({ reducedMotion: 'reduce' }));
     await choose('pets');
     const logs = tab.panel('Raft logs');
     const alone = Number(await logs.locator('tr.leader').getAttribute('data-node'));

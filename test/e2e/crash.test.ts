@@ -1,15 +1,19 @@
 /**
- * Kills, pauses and stops nodes of a real cluster while clients at every node transfer money. No acknowledged transfer
- * may be lost, no failed one may appear, and none may be applied twice. The remaining nodes must keep serving.
+ * Kills, pauses and stops nodes of a real cluster while clients at every node transfer money and append to lists. No
+ * acknowledged transfer may be lost, no failed one may appear, and none may be applied twice. The history of the lists
+ * must be strictly serializable. The remaining nodes must keep serving.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { explain } from '../../src/app/check/check-history.ts';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster, withDeadline } from '../support/process-cluster.ts';
 import { BankWorkload, sqlStateOf } from './bank-workload.ts';
+import { ListWorkload } from './list-workload.ts';
 
-describe('a bank workload on a cluster whose nodes crash', () => {
+describe('a cluster whose nodes crash', () => {
   let cluster: ProcessCluster;
   let bank: BankWorkload;
+  let lists: ListWorkload;
   const ALL = [1, 2, 3];
   const others = (id: number): number[] => ALL.filter((each) => each !== id);
 
@@ -18,9 +22,15 @@ describe('a bank workload on a cluster whose nodes crash', () => {
     bank = new BankWorkload(cluster);
     await bank.setUp();
     bank.start();
+    lists = new ListWorkload(cluster, 7);
+    await lists.start();
   });
 
   afterAll(() => cluster.stop());
+
+  const progress = async (count: number, ...ids: number[]): Promise<void> => {
+    await Promise.all([bank.progress(count, ...ids), lists.progress(count, ...ids)]);
+  };
 
   /** Returns the node ids, ordered by how many of the bank's ranges each node leads, most first. */
   const leaders = async (): Promise<number[]> => {
@@ -32,43 +42,43 @@ describe('a bank workload on a cluster whose nodes crash', () => {
   };
 
   it('makes progress on every node', async () => {
-    await bank.progress(12, ...ALL);
+    await progress(12, ...ALL);
     expect(bank.violations).toEqual([]);
   });
 
   it('continues when a leader is killed, and after it rejoins', async () => {
     const [leader = 1] = await leaders();
     await cluster.kill(leader);
-    await bank.progress(12, ...others(leader));
+    await progress(12, ...others(leader));
     cluster.startNode(leader);
-    await bank.progress(12, ...ALL);
+    await progress(12, ...ALL);
     expect(bank.violations).toEqual([]);
   });
 
   it('continues when the node leading the fewest ranges is killed, and after it rejoins', async () => {
     const follower = (await leaders())[2] ?? 3;
     await cluster.kill(follower);
-    await bank.progress(12, ...others(follower));
+    await progress(12, ...others(follower));
     cluster.startNode(follower);
-    await bank.progress(12, ...ALL);
+    await progress(12, ...ALL);
     expect(bank.violations).toEqual([]);
   });
 
   it('continues when a leader is paused, which serves no stale reads after it resumes', async () => {
     const [leader = 1] = await leaders();
     cluster.signal(leader, 'SIGSTOP');
-    await bank.progress(12, ...others(leader));
+    await progress(12, ...others(leader));
     cluster.signal(leader, 'SIGCONT');
-    await bank.progress(12, ...ALL);
+    await progress(12, ...ALL);
     expect(bank.violations).toEqual([]);
   });
 
   it('continues through a graceful rolling restart', async () => {
     for (const id of ALL) {
       await cluster.kill(id, 'SIGTERM');
-      await bank.progress(5, ...others(id));
+      await progress(5, ...others(id));
       cluster.startNode(id);
-      await bank.progress(5, ...ALL);
+      await progress(5, ...ALL);
     }
     expect(bank.violations).toEqual([]);
   });
@@ -76,7 +86,7 @@ describe('a bank workload on a cluster whose nodes crash', () => {
   it('recovers after all nodes are killed at once', async () => {
     await Promise.all(ALL.map((id) => cluster.kill(id)));
     for (const id of ALL) cluster.startNode(id);
-    await bank.progress(12, ...ALL);
+    await progress(12, ...ALL);
     expect(bank.violations).toEqual([]);
   });
 
@@ -94,9 +104,9 @@ describe('a bank workload on a cluster whose nodes crash', () => {
     }
     cluster.startNode(2);
     await cluster.until('an answer', async () => !(await failsIn(client, statements[0] ?? '')));
-    await bank.progress(8, 2, 3);
+    await progress(8, 2, 3);
     cluster.startNode(1);
-    await bank.progress(8, ...ALL);
+    await progress(8, ...ALL);
     await client.query('DELETE FROM history WHERE id = -1');
     client.close();
     expect(bank.violations).toEqual([]);
@@ -116,6 +126,13 @@ describe('a bank workload on a cluster whose nodes crash', () => {
     // Check that the test was meaningful: many transfers committed, and the faults interrupted some.
     expect(bank.counts.acknowledged).toBeGreaterThan(300);
     expect(bank.counts.failed + bank.counts.unknown).toBeGreaterThan(0);
+  });
+
+  it('has a strictly serializable history of the lists', async () => {
+    const verdict = await lists.verdict();
+    expect(explain(verdict)).toContain('\nstrictly serializable\n');
+    expect(verdict.counts.ok).toBeGreaterThan(300);
+    expect(verdict.counts.fail + verdict.counts.info).toBeGreaterThan(0);
   });
 
   async function failsIn(client: WireClient, text: string): Promise<boolean> {

@@ -12,6 +12,7 @@ import type { Random } from '../../src/base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { sqlStateOf } from './bank-workload.ts';
+import { WorkloadPace } from './workload-pace.ts';
 
 const KEYS = 12;
 const CLIENTS_PER_NODE = 3;
@@ -23,7 +24,7 @@ export class ListWorkload {
   readonly #random: Random;
   #isOver = false;
   #runs: Promise<unknown> = Promise.resolve();
-  readonly #committed = new Map<number, number>();
+  readonly #pace = new WorkloadPace();
   #lastValue = 0;
   #lastProcess = 0;
   /**
@@ -51,10 +52,9 @@ export class ListWorkload {
 
   /** Resolves once the clients of each given node have committed `count` more transactions. */
   async progress(count: number, ...ids: readonly number[]): Promise<void> {
-    const marks = ids.map((id) => this.#committedAt(id) + count);
-    await this.#cluster.until('transactions', () => {
-      return this.#isOver || ids.every((id, i) => this.#committedAt(id) >= (marks[i] ?? 0));
-    });
+    await this.#pace.during(count, ids, (isReached) =>
+      this.#cluster.until('transactions', () => this.#isOver || isReached()),
+    );
   }
 
   /** Stops the clients and checks their history for strict serializability. */
@@ -64,13 +64,10 @@ export class ListWorkload {
     return checkTransactions(this.#collector.transactions);
   }
 
-  #committedAt(id: number): number {
-    return this.#committed.get(id) ?? 0;
-  }
-
   async #run(node: number): Promise<void> {
     let client: WireClient | undefined;
     while (!this.#isOver) {
+      await this.#pace.think(node);
       try {
         client ??= await this.#cluster.connect(node);
       } catch {
@@ -98,7 +95,7 @@ export class ListWorkload {
       isCommitting = true;
       if (plan.length > 1) await client.query('COMMIT');
       this.#note(process, 'ok', seen);
-      this.#committed.set(node, this.#committedAt(node) + 1);
+      this.#pace.committed(node);
       return true;
     } catch (error) {
       const state = sqlStateOf(error);

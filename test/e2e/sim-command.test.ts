@@ -11,6 +11,8 @@ import { Command } from '../support/command.ts';
 
 const COMMAND = path.resolve('dist/src/bin/quorate.js');
 const DOCS = path.resolve('docs/internals/10-simulator.md');
+/** Clients with a long think time make a run cheap. */
+const LIGHT = ['--think', '900'];
 let directory: string;
 
 beforeAll(() => {
@@ -39,7 +41,7 @@ function workloadFile(name: string, change: (text: string) => string): string {
 
 describe('quorate sim', () => {
   it('produces the same trace for a seed in separate processes', async () => {
-    const args = ['--seed', '9', '--workload', 'bank,lists', '--minutes', '0.1'];
+    const args = ['--seed', '9', '--workload', 'bank,lists', '--minutes', '0.1', ...LIGHT];
     const [first, second] = await Promise.all([sim(...args), sim(...args)]);
     const trace = (text: string): string | undefined => /trace ([0-9a-f]+)/.exec(text)?.[1];
     expect(first.output).toContain('seed 9: ok');
@@ -49,10 +51,10 @@ describe('quorate sim', () => {
 
   it('runs a user-defined workload and reports its violations', async () => {
     const good = workloadFile('good.mjs', (text) => text);
-    const fine = await sim('--workload', good, '--minutes', '0.1');
+    const fine = await sim('--workload', good, '--minutes', '0.1', ...LIGHT);
     expect(fine).toMatchObject({ code: 0 });
     const bad = workloadFile('bad.mjs', (text) => text.replace('Number(n) + 1', 'Number(n)'));
-    const found = await sim('--seed', '3', '--workload', bad, '--minutes', '0.1');
+    const found = await sim('--seed', '3', '--workload', bad, '--minutes', '0.1', ...LIGHT);
     expect(found.code).toBe(1);
     expect(found.output).toMatch(/increments were acknowledged, but the counter is 0/);
     expect(found.output).toContain(`again: quorate sim --seed 3 --workload ${bad}`);
@@ -60,7 +62,8 @@ describe('quorate sim', () => {
 
   it('accepts the former names of faults and workloads', async () => {
     const run = async (faults: string, workload: string): Promise<string | undefined> => {
-      const { output } = await sim('--faults', faults, '--workload', workload, '--minutes', '0.01');
+      const mix = ['--faults', faults, '--workload', workload, ...LIGHT];
+      const { output } = await sim(...mix, '--minutes', '0.01');
       return output.split('\n')[0];
     };
     const [former, current] = await Promise.all([
@@ -72,14 +75,14 @@ describe('quorate sim', () => {
   });
 
   it('applies only the membership and range changes listed in --reshapes', async () => {
-    const mix = ['--faults', 'none', '--reshapes', 'join', '--workload', 'bank', '--think', '900'];
+    const mix = ['--faults', 'none', '--reshapes', 'join', '--workload', 'bank', ...LIGHT];
     const { output } = await sim(...mix, '--minutes', '0.1', '--trace');
     expect(output).toContain('node 4 joins');
     expect(output).not.toContain('move of range');
   });
 
   it.each([
-    [['sim', '--seeds', '1..100000', '--minutes', '0.01', '--workload', 'bank'], 141],
+    [['sim', '--seeds', '1..100000', '--minutes', '0.01', '--workload', 'bank', ...LIGHT], 141],
     [['bench', 'list'], 0],
   ])('exits without a stack trace when stdout is closed: %j', async (args, code) => {
     const command = new Command(args);

@@ -10,12 +10,15 @@
  *   indexes.
  * - `members`: three nodes whose replicas moved to a fourth node, and back when that node was decommissioned.
  */
-import { execFileSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import zlib from 'node:zlib';
 import { afterEach, expect, it } from 'vitest';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
+import type { Launch } from '../support/process-cluster.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
@@ -84,18 +87,28 @@ async function rowsOf(client: WireClient, query: string): Promise<string> {
     .join('\n');
 }
 
-function archive(name: string): Buffer {
-  return zlib.brotliDecompressSync(fs.readFileSync(path.join(FIXTURES, `${name}.tar.br`)));
+/** An archive is streamed, because its preallocated log files take hundreds of megabytes. */
+async function unpack(name: string, ...options: string[]): Promise<Launch> {
+  // With `--ignore-zeros`, tar reads to the end of the stream instead of closing the pipe early.
+  const tar = spawn('tar', ['-x', '--ignore-zeros', ...options], {
+    stdio: ['pipe', 'ignore', 'inherit'],
+  });
+  const [[exitCode]] = await Promise.all([
+    once(tar, 'exit'),
+    pipeline(
+      fs.createReadStream(path.join(FIXTURES, `${name}.tar.br`)),
+      zlib.createBrotliDecompress({ chunkSize: 1 << 20 }),
+      tar.stdin,
+    ),
+  ]);
+  expect(exitCode).toBe(0);
+  return { prefix: [] };
 }
 
-async function open(name: string): Promise<ProcessCluster> {
-  const input = archive(name);
+function open(name: string): Promise<ProcessCluster> {
   return ProcessCluster.start({
     nodes: 1,
-    prepare: ({ dir }) => {
-      execFileSync('tar', ['-x', '--strip-components=1', '-C', dir], { input });
-      return Promise.resolve({ prefix: [], environment: {} });
-    },
+    prepare: ({ dir }) => unpack(name, '--strip-components=1', '-C', dir),
   });
 }
 
@@ -170,11 +183,33 @@ it('drops and renames follow the dependencies in old data', async () => {
   client.close();
 });
 
+/** Checks the bulk-loaded rows of `format-3`, some of which were later updated or deleted. */
+async function checkBulkLoad(client: WireClient): Promise<void> {
+  expect(await rowsOf(client, "SELECT count(*) FROM loaded WHERE t = repeat('x', 500) || id")).toBe(
+    '2997',
+  );
+  expect(
+    await rowsOf(client, 'SELECT id, right(t, 7) FROM loaded WHERE id IN (7, 8, 9, 3000)'),
+  ).toBe('7 | changed\n3000 | xxx3000');
+}
+
+/** Checks the dependency graph that `format-4` stores. */
+async function checkDependencyGraph(client: WireClient): Promise<void> {
+  expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
+  await expect(client.query('DROP TABLE graph.item')).rejects.toThrow('other objects depend on it');
+  await client.query('ALTER TABLE graph.item RENAME price TO cost');
+  await client.query('ALTER SEQUENCE graph.numbers RENAME TO ids');
+  expect(await rowsOf(client, 'INSERT INTO graph.item (cost) VALUES (5) RETURNING id')).toBe('3');
+  expect(await rowsOf(client, 'SELECT * FROM graph.report')).toBe('35');
+}
+
 it.each(VERSIONS)('version %i', async (version) => {
   cluster = await open(`format-${version}`);
   const read = (): Promise<string> => answers(QUERIES);
   await expect(await read()).toMatchFileSnapshot(path.join(FIXTURES, `format-${version}.txt`));
   const client = await cluster.connect(1);
+  if (version === 3) await checkBulkLoad(client);
+  if (version === 4) await checkDependencyGraph(client);
   expect(await rowsOf(client, "SELECT nextval('tickets')")).toBe('115');
   await client.query(
     "INSERT INTO people (name, age) VALUES ('new', 1); DELETE FROM people WHERE name = 'new'",
@@ -190,37 +225,9 @@ it.each(VERSIONS)('version %i', async (version) => {
   await expect(await read()).toMatchFileSnapshot(path.join(FIXTURES, `format-${version}.txt`));
 });
 
-it('bulk-loaded rows, some of them later updated or deleted', async () => {
-  cluster = await open('format-3');
-  const client = await cluster.connect(1);
-  expect(await rowsOf(client, "SELECT count(*) FROM loaded WHERE t = repeat('x', 500) || id")).toBe(
-    '2997',
-  );
-  expect(
-    await rowsOf(client, 'SELECT id, right(t, 7) FROM loaded WHERE id IN (7, 8, 9, 3000)'),
-  ).toBe('7 | changed\n3000 | xxx3000');
-  client.close();
-});
-
-it('the stored dependency graph', async () => {
-  cluster = await open('format-4');
-  const client = await cluster.connect(1);
-  expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
-  await expect(client.query('DROP TABLE graph.item')).rejects.toThrow('other objects depend on it');
-  await client.query('ALTER TABLE graph.item RENAME price TO cost');
-  await client.query('ALTER SEQUENCE graph.numbers RENAME TO ids');
-  expect(await rowsOf(client, 'INSERT INTO graph.item (cost) VALUES (5) RETURNING id')).toBe('3');
-  expect(await rowsOf(client, 'SELECT * FROM graph.report')).toBe('35');
-  client.close();
-});
-
 it('a cluster whose members have changed', async () => {
-  const input = archive('members');
   cluster = await ProcessCluster.start({
-    prepare: ({ id, dir }) => {
-      execFileSync('tar', ['-x', '--strip-components=2', '-C', dir, `./node${id}`], { input });
-      return Promise.resolve({ prefix: [] });
-    },
+    prepare: ({ id, dir }) => unpack('members', '--strip-components=2', '-C', dir, `./node${id}`),
   });
   const client = await cluster.connect(2);
   const counts = "SELECT count(*), sum(id), count(*) FILTER (WHERE v LIKE '%!') FROM t";

@@ -63,7 +63,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
     local.close();
     const ca = fs.readFileSync(path.join(authority, 'ca.crt'), 'utf8');
     cluster.login = { user: 'app', password: 'from outside', tls: { ca } };
-    bank = new BankWorkload(cluster, 200);
+    bank = new BankWorkload(cluster);
     await bank.setUp();
     bank.start();
     lists = new ListWorkload(cluster, 11);
@@ -121,10 +121,8 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   });
 
   it('reloads certificates while running', async () => {
-    for (const id of NODES) {
-      await certify(id, cluster.node(id).dir);
-      await logHas(id, 'loaded the new certificate files');
-    }
+    for (const id of NODES) await certify(id, cluster.node(id).dir);
+    for (const id of NODES) await logHas(id, 'loaded the new certificate files');
     await progress(...NODES);
   });
 

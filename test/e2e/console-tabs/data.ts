@@ -41,8 +41,12 @@ export function testDataTab(shared: () => SharedConsole): void {
       'CREATE ROLE clerk LOGIN; REVOKE CONNECT ON DATABASE payroll FROM PUBLIC',
     ])
       await admin.query(sql);
+    // Each CREATE TABLE takes several round trips, unless it runs at the leader of the catalog's range.
+    const [ranges] = await admin.query('SHOW RANGES');
+    const atLeader = await demo.connect(Number(ranges?.rows[0]?.[3]), 'shop');
+    await atLeader.query(SCHEMA);
+    atLeader.close();
     const shop = await demo.connect(2, 'shop');
-    await shop.query(SCHEMA);
     await shop.query('ALTER TABLE salaries SPLIT AT VALUES (777)');
     await shop.query('SELECT note FROM orders WHERE buyer = 3');
     admin.close();
