@@ -144,7 +144,8 @@ class Chaos {
     const kinds = this.#possible();
     await pause(SETTLE_MS);
     const end = performance.now() + this.#options.minutes * 60_000;
-    for (let at = 0; performance.now() < end || at < 1; at++) {
+    const roundsMin = this.#options.minutes === 0 ? kinds.length : 1;
+    for (let at = 0; performance.now() < end || at < roundsMin; at++) {
       const fault = kinds[at % kinds.length];
       if (fault === undefined) break;
       await this.#round(fault, cluster, clients);
