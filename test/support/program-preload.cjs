@@ -1,6 +1,6 @@
 /**
- * Applies the flag of `late-optimization.ts` to the `quorate` processes of tests. They live for seconds, and would spend
- * a quarter of their CPU time in the optimizing compiler.
+ * Applies the flag of `late-optimization.ts` to the `quorate` processes of tests. They live for seconds, and would
+ * spend a fifth of their CPU time in the optimizing compiler.
  *
  * V8 rejects cached bytecode once a flag has changed, so the flag is set only after the program has loaded.
  */
