@@ -7,14 +7,13 @@
  * At most one pull to each node is outstanding.
  */
 import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import { ByteReader } from '../../src/base/bytes.ts';
 import { Cancellation } from '../../src/base/cancellation.ts';
-import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
+import { SortedSpool } from '../../src/base/collections/sorted-spool.ts';
 import type { Env } from '../../src/base/env/env.ts';
 import type { NodeId } from '../../src/base/ids.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { FeedStatus } from '../../src/base/kv/feed-status.ts';
-import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import type { FeedBatch, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
 import { LongWork } from '../../src/base/long-work.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
@@ -29,10 +28,10 @@ import {
   type Timestamp,
 } from '../../src/base/timestamp.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
-import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
-import { readChange, writeChange } from '../protocol/bodies/feeds.ts';
+import type { FeedAnswer, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
+import { decodeRuns, IN_COMMIT_ORDER, SectionReader, type ChangeRun } from './change-runs.ts';
 import { Frontier } from './frontier.ts';
 
 export interface FeedReaderPorts {
@@ -74,18 +73,11 @@ const STALLED_MS = 5000;
 const READ_AHEAD_BYTES = 2 * 2 ** 30;
 const NO_ANSWER: FeedAnswer = { sections: [], hasMore: false };
 
-const IN_COMMIT_ORDER: SpoolFormat<FeedChange> = {
-  keyOf: ({ ts, key }) => (timestampBytes(ts) + key) as Key,
-  sizeOf,
-  write: writeChange,
-  read: readChange,
-};
-
 export class FeedReader implements KvFeed {
   readonly #ports: FeedReaderPorts;
   readonly #options: FeedOptions;
   readonly #frontier: Frontier;
-  readonly #spool: SortedSpool<FeedChange>;
+  readonly #spool: SortedSpool<ChangeRun>;
   readonly #links = new Map<NodeId, Link>();
   readonly #work: LongWork;
   readonly #onClose: (() => void) | undefined;
@@ -173,9 +165,10 @@ export class FeedReader implements KvFeed {
   async #release(): Promise<FeedBatch> {
     const { lowest } = this.#frontier;
     const end = timestampBytes(lowest + 1) as Key;
-    const { items: changes, nextKey } = await this.#spool.take(end, bulkSizes.feedBatchBytes);
+    const { items: runs, nextKey } = await this.#spool.take(end, bulkSizes.feedBatchBytes);
     this.#checkOpen();
-    for (const change of changes) this.#spooledBytes -= sizeOf(change);
+    for (const { bytes } of runs) this.#spooledBytes -= bytes.length;
+    const changes = decodeRuns(runs);
     // FEED-5: a timestamp is resolved only with its last change, so a consumer never resumes inside a transaction or
     // between two that are tied.
     const firstLeft = nextKey === undefined ? lowest + 1 : readTimestamp(nextKey, 0);
@@ -297,35 +290,23 @@ export class FeedReader implements KvFeed {
   }
 
   /** Advances the frontier, and returns those changes of the answer that no other answer has brought. */
-  #newChanges(from: NodeId, link: Link, { sections }: FeedAnswer): FeedChange[] {
-    const changes: FeedChange[] = [];
-    let reading: { section: FeedSection; changes: FeedChange[]; at: number } | undefined;
+  #newChanges(from: NodeId, link: Link, { sections }: FeedAnswer): ChangeRun[] {
+    const runs: ChangeRun[] = [];
+    let reading: SectionReader | undefined;
     const now = this.#ports.env.clock.monotonicMs();
     const hasRisen = this.#frontier.advance(from, sections, now, (section, end, known) => {
       if (known < (section.threshold ?? TS_ZERO)) {
         throw new KvError('too_old', 'changes that the feed needs have been garbage collected');
       }
-      if (reading?.section !== section) reading = { section, changes: decode(section), at: 0 };
-      for (let change; (change = reading.changes[reading.at]) && change.key < end; reading.at++) {
-        if (change.ts <= known) continue;
-        changes.push(change);
-        this.#spooledBytes += sizeOf(change);
-        this.#newest = maxTimestamp(this.#newest, change.ts);
-      }
+      if (section.changes === undefined) return;
+      if (reading?.section !== section) reading = new SectionReader(section);
+      reading.takeRuns(end, known, runs);
     });
+    for (const { ts, bytes } of runs) {
+      this.#spooledBytes += bytes.length;
+      this.#newest = maxTimestamp(this.#newest, ts);
+    }
     if (!hasRisen) link.pauseMs = Math.max(link.pauseMs, RETRY_MS);
-    return changes;
+    return runs;
   }
-}
-
-function sizeOf({ key, value, old }: FeedChange): number {
-  return 2 * key.length + (value?.length ?? 0) + (old?.length ?? 0);
-}
-
-function decode({ changes: bytes }: FeedSection): FeedChange[] {
-  const changes: FeedChange[] = [];
-  if (bytes === undefined) return changes;
-  for (const reader = new ByteReader(bytes); reader.remaining > 0;)
-    changes.push(readChange(reader));
-  return changes;
 }

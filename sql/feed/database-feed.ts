@@ -80,7 +80,7 @@ export class DatabaseFeed<Route> {
   readonly #catalogSpan: Span;
   readonly #tables: FollowedTables<Route>;
   readonly #order: RowOrder;
-  readonly #swaps = new UniqueSwaps();
+  readonly #swaps: UniqueSwaps;
   /** The timestamp of `#tables`, and the previous versions of the tables that the commit at it has changed. */
   #catalogTs: Timestamp;
   #replaced = new Map<number, TableDescriptor>();
@@ -117,6 +117,7 @@ export class DatabaseFeed<Route> {
     this.#catalogSpan = new DatabaseKeys(options.database).span('descriptors');
     this.#tables = tables;
     this.#order = new RowOrder(ports.scratch);
+    this.#swaps = new UniqueSwaps(this.#order);
     this.#catalogTs = this.#fetchedTs = catalogTs;
     this.#received = this.#resolved = options.after;
   }
@@ -167,27 +168,26 @@ export class DatabaseFeed<Route> {
   async #receive(): Promise<void> {
     if (this.#fetched.length === 0 && this.#fetchedTs <= this.#received) await this.#fetch();
     const fetched = this.#fetched;
-    const rows: FeedChange[] = [];
     let count = 0;
     for (const change of fetched) {
-      if (change.key >= TABLES_SPAN.start) this.#receiveRow(change, rows);
+      if (change.key >= TABLES_SPAN.start) this.#receiveRow(change);
       else if (change.ts > this.#catalogTs) break;
       count++;
     }
     this.#fetched = fetched.slice(count);
     const schemaChange = fetched[count];
     const upTo = schemaChange === undefined ? this.#fetchedTs : justBefore(schemaChange.ts);
-    this.#swaps.finishUpTo(upTo, rows);
-    await this.#order.add(rows);
+    this.#swaps.finishUpTo(upTo);
+    await this.#order.flush();
     this.#received = maxTimestamp(this.#received, upTo);
     if (schemaChange !== undefined && upTo <= this.#resolved)
       await this.#changeSchema(schemaChange.ts);
   }
 
-  #receiveRow(change: FeedChange, rows: FeedChange[]): void {
+  #receiveRow(change: FeedChange): void {
     const table = this.#tables.get(must(tableIdOf(change.key)))?.table;
     if (table !== undefined && change.ts > this.#resolved && isRowChange(table, change))
-      this.#swaps.add(table, change, rows);
+      this.#swaps.add(table, change);
   }
 
   async #fetch(): Promise<void> {
@@ -215,7 +215,7 @@ export class DatabaseFeed<Route> {
     const truncated = [...this.#replaced.values()].filter(
       ({ id, primary }) => (tables.get(id)?.table.primary.id ?? primary.id) !== primary.id,
     );
-    if (ts > this.#resolved) await this.#order.add(truncated.map(({ id }) => truncateOf(id, ts)));
+    if (ts > this.#resolved) for (const { id } of truncated) this.#order.push(truncateOf(id, ts));
     if (needed.every(({ start }) => this.#spans.some((span) => spanContains(span, start)))) return;
     this.#source?.close();
     this.#source = undefined;

@@ -63,7 +63,7 @@ export class RowFeed {
   readonly #source: KvFeed;
   readonly #tables: ReadonlyMap<number, TableHistory>;
   readonly #order: RowOrder;
-  readonly #swaps = new UniqueSwaps();
+  readonly #swaps: UniqueSwaps;
   readonly #readDescriptor: DescriptorReader;
   /** The timestamps of the fences that were received and are not resolved yet, in order. */
   readonly #schemaChanges: Timestamp[] = [];
@@ -106,6 +106,7 @@ export class RowFeed {
     this.#tables = tables;
     this.#readDescriptor = readDescriptor;
     this.#order = new RowOrder(scratch);
+    this.#swaps = new UniqueSwaps(this.#order);
     this.#received = after;
     this.#resolved = after;
   }
@@ -138,41 +139,36 @@ export class RowFeed {
   }
 
   async #receive({ changes, resolved }: FeedBatch): Promise<void> {
-    const rows: FeedChange[] = [];
     for (const change of changes) {
       if (change.key < TABLES_SPAN.start)
-        this.#receiveDescriptor(idOfDescriptorKey(change.key), change, rows);
-      else if (isTablePrefix(change.key)) await this.#receiveFence(change, rows);
-      else if (change.ts > this.#resolved) this.#receiveRow(change, rows);
+        this.#receiveDescriptor(idOfDescriptorKey(change.key), change);
+      else if (isTablePrefix(change.key)) await this.#receiveFence(change);
+      else if (change.ts > this.#resolved) this.#receiveRow(change);
     }
-    this.#swaps.finishUpTo(resolved, rows);
-    await this.#order.add(rows);
+    this.#swaps.finishUpTo(resolved);
+    await this.#order.flush();
     this.#received = maxTimestamp(this.#received, resolved);
   }
 
-  async #receiveFence({ key, ts }: FeedChange, rows: FeedChange[]): Promise<void> {
+  async #receiveFence({ key, ts }: FeedChange): Promise<void> {
     const id = must(tableIdOf(key));
-    this.#receiveDescriptor(id, { ts, value: await this.#readDescriptor(id, ts) }, rows);
+    this.#receiveDescriptor(id, { ts, value: await this.#readDescriptor(id, ts) });
     if (ts > (this.#schemaChanges.at(-1) ?? this.#resolved)) this.#schemaChanges.push(ts);
   }
 
-  #receiveDescriptor(
-    id: number,
-    { ts, value }: Pick<FeedChange, 'ts' | 'value'>,
-    rows: FeedChange[],
-  ): void {
+  #receiveDescriptor(id: number, { ts, value }: Pick<FeedChange, 'ts' | 'value'>): void {
     const history = must(this.#tables.get(id));
     const before = history.before(ts);
     const after = value && requireTable(id, value);
     history.add(ts, after);
     if (after !== undefined && after.primary.id !== before?.primary.id && ts > this.#resolved) {
-      rows.push(truncateOf(id, ts));
+      this.#order.push(truncateOf(id, ts));
     }
   }
 
-  #receiveRow(change: FeedChange, rows: FeedChange[]): void {
+  #receiveRow(change: FeedChange): void {
     const table = this.#historyOf(change.key).after(change.ts);
-    if (table !== undefined && isRowChange(table, change)) this.#swaps.add(table, change, rows);
+    if (table !== undefined && isRowChange(table, change)) this.#swaps.add(table, change);
   }
 
   #decode(change: FeedChange): RowChange {

@@ -2,6 +2,8 @@
  * Sorts the stored row changes of a feed into the order of delivery: by commit timestamp, then truncates, deletes,
  * updates and inserts, each by table and key. A consumer that applies them one by one then never has two rows with the
  * same unique key. Large transactions spill to scratch files.
+ *
+ * Changes arrive in key order, so it sorts runs of them: consecutive changes of one kind in one transaction.
  */
 import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
@@ -13,6 +15,10 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 
 /** The number of hexadecimal digits in a timestamp. */
 const TS_DIGITS = 14;
+/** The estimated memory of a change, apart from its key and values. */
+const CHANGE_BYTES = 200;
+/** A batch ends after a run, so runs are a fraction of its size. */
+const RUNS_PER_BATCH = 32;
 
 function sortKeyOf(ts: number): Key {
   return ts.toString(16).padStart(TS_DIGITS, '0') as Key;
@@ -32,34 +38,74 @@ function readValue(reader: ByteReader): Uint8Array | undefined {
   return reader.u8() === 1 ? reader.bytes() : undefined;
 }
 
-const IN_DELIVERY_ORDER: SpoolFormat<FeedChange> = {
-  keyOf: (change) => `${sortKeyOf(change.ts)}${rankOf(change)}${change.key}` as Key,
-  sizeOf: ({ key, value, old }) => 2 * key.length + (value?.length ?? 0) + (old?.length ?? 0),
-  write(out, { key, ts, value, old }) {
-    out.key(key);
-    out.f64(ts);
-    writeValue(out, value);
-    writeValue(out, old);
+interface Run {
+  readonly rank: number;
+  readonly changes: [FeedChange, ...FeedChange[]];
+  bytes: number;
+}
+
+function sizeOf({ key, value, old }: FeedChange): number {
+  return CHANGE_BYTES + key.length + (value?.length ?? 0) + (old?.length ?? 0);
+}
+
+const IN_DELIVERY_ORDER: SpoolFormat<Run> = {
+  keyOf: ({ rank, changes: [{ ts, key }] }) => `${sortKeyOf(ts)}${rank}${key}` as Key,
+  sizeOf: ({ bytes }) => bytes,
+  write(out, { changes, bytes }) {
+    out.f64(changes[0].ts);
+    out.varint(bytes);
+    out.varint(changes.length);
+    for (const { key, value, old } of changes) {
+      out.key(key);
+      writeValue(out, value);
+      writeValue(out, old);
+    }
   },
-  read: (reader) => ({
-    key: reader.key(),
-    ts: reader.f64() as Timestamp,
-    value: readValue(reader),
-    old: readValue(reader),
-  }),
+  read(reader) {
+    const [ts, bytes, count] = [reader.f64() as Timestamp, reader.varint(), reader.varint()];
+    const read = (): FeedChange => {
+      return { key: reader.key(), ts, value: readValue(reader), old: readValue(reader) };
+    };
+    const changes: Run['changes'] = [read()];
+    while (changes.length < count) changes.push(read());
+    return { rank: rankOf(changes[0]), changes, bytes };
+  },
 };
 
 /** A change with neither an old nor a new value stands for a truncate of the table to which its key belongs. */
 export class RowOrder {
-  readonly #spool: SortedSpool<FeedChange>;
+  readonly #spool: SortedSpool<Run>;
+  /** The runs since the last `flush`, and for each rank the one that can still grow. */
+  #runs: Run[] = [];
+  readonly #open: (Run | undefined)[] = [undefined, undefined, undefined, undefined];
 
   constructor(scratch: ScratchFiles | undefined) {
     const memoryBytes = bulkSizes.feedSpoolBytes;
     this.#spool = new SortedSpool(IN_DELIVERY_ORDER, { scratch, memoryBytes });
   }
 
-  add(changes: readonly FeedChange[]): Promise<void> {
-    return this.#spool.add(changes);
+  /**
+   * Between two calls of `cut`, the changes of a transaction must ascend by key, and leave out none that comes later.
+   */
+  push(change: FeedChange): void {
+    const rank = rankOf(change);
+    const run = this.#open[rank];
+    if (run?.changes[0].ts === change.ts && run.bytes < bulkSizes.feedBatchBytes / RUNS_PER_BATCH) {
+      run.changes.push(change);
+      run.bytes += sizeOf(change);
+    } else this.#runs.push((this.#open[rank] = { rank, changes: [change], bytes: sizeOf(change) }));
+  }
+
+  cut(): void {
+    this.#open.fill(undefined);
+  }
+
+  /** Makes the pushed changes available to `take`. */
+  flush(): Promise<void> {
+    const runs = this.#runs;
+    this.#runs = [];
+    this.cut();
+    return this.#spool.add(runs);
   }
 
   /** Removes one batch of the changes at or below `upTo`. None at or below the returned `resolved` remains. */
@@ -69,7 +115,9 @@ export class RowOrder {
       bulkSizes.feedBatchBytes,
     );
     const firstLeft = nextKey === undefined ? upTo + 1 : parseInt(nextKey.slice(0, TS_DIGITS), 16);
-    return { changes: items, resolved: (firstLeft - 1) as Timestamp };
+    const changes: FeedChange[] = [];
+    for (const run of items) changes.push(...run.changes);
+    return { changes, resolved: (firstLeft - 1) as Timestamp };
   }
 
   close(): void {

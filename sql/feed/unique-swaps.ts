@@ -10,6 +10,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isExclusion } from '../catalog/tables/exclusion.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import { compileRawDecoder } from '../rowcodec/row-value.ts';
+import type { RowOrder } from './row-order.ts';
 
 type ChangeTest = (change: FeedChange) => boolean;
 
@@ -38,31 +39,49 @@ function compileTest(table: TableDescriptor): ChangeTest {
 }
 
 export class UniqueSwaps {
+  readonly #order: RowOrder;
   /** The transaction and table of the last update of a unique key. `first` is held back while it is the only one. */
   #current: { ts: Timestamp; tableId: number; first: FeedChange | undefined } | undefined;
 
-  /** Appends the change, or its replacement, to `out`. Changes must arrive in order of timestamp and key. */
-  add(table: TableDescriptor, change: FeedChange, out: FeedChange[]): void {
+  constructor(order: RowOrder) {
+    this.#order = order;
+  }
+
+  /** Passes on the change, or its replacement. Changes must arrive in order of timestamp and key. */
+  add(table: TableDescriptor, change: FeedChange): void {
     if (!changesUniqueKey(table, change)) {
-      out.push(change);
+      this.#order.push(change);
       return;
     }
     const current = this.#current;
     if (current?.ts !== change.ts || current.tableId !== table.id) {
-      this.finishUpTo(change.ts, out);
+      this.finishUpTo(change.ts);
       this.#current = { ts: change.ts, tableId: table.id, first: change };
+      this.#order.cut();
       return;
     }
-    for (const update of current.first === undefined ? [change] : [current.first, change]) {
-      out.push({ ...update, value: undefined }, { ...update, old: undefined });
-    }
+    if (current.first !== undefined) this.#pushLate(split(current.first));
     current.first = undefined;
+    for (const each of split(change)) this.#order.push(each);
   }
 
-  /** Appends the update that was held back, if its commit is at or below `ts`. */
-  finishUpTo(ts: Timestamp, out: FeedChange[]): void {
+  /** Passes on the update that was held back, if its commit is at or below `ts`. */
+  finishUpTo(ts: Timestamp): void {
     if (this.#current === undefined || this.#current.ts > ts) return;
-    if (this.#current.first !== undefined) out.push(this.#current.first);
+    if (this.#current.first !== undefined) this.#pushLate([this.#current.first]);
     this.#current = undefined;
   }
+
+  #pushLate(changes: readonly FeedChange[]): void {
+    this.#order.cut();
+    for (const change of changes) this.#order.push(change);
+    this.#order.cut();
+  }
+}
+
+function split(update: FeedChange): FeedChange[] {
+  return [
+    { ...update, value: undefined },
+    { ...update, old: undefined },
+  ];
 }

@@ -7,6 +7,7 @@ import type { SimulationReport } from '../../src/app/sim/simulation.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { loads } from '../../src/app/sim/workloads/loads.ts';
+import { slots } from '../../src/app/sim/workloads/slots.ts';
 import { tableChanges } from '../../src/app/sim/workloads/table-changes.ts';
 import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts';
 
@@ -106,6 +107,20 @@ describe('the simulator', () => {
       for (const probe of reached) missed.delete(probe);
     }
     expect([...missed]).toEqual([]);
+  });
+
+  it('finds no violation in slots that are read at different nodes, through crashes and splits', async () => {
+    const { failure, story } = await simulate({
+      seed: FROM,
+      minutes: 0.15,
+      calmMs: 3000,
+      thinkMs: THINK_MS,
+      workloads: [slots()],
+      faults: ['crash', 'split', 'hidden transfer'],
+      settings: SHORT_LIVED,
+      hasFeeds: true,
+    });
+    expect(failure, story.join('\n')).toBeUndefined();
   });
 
   it('finds no violation in backups, with takeovers, expiry and all kinds of restores', async () => {

@@ -1,7 +1,7 @@
 /** The pulls of change feeds. Leaders keep no subscriptions: each pull says how far its reader has come. */
-import type { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import { ByteReader, type ByteWriter } from '../../../src/base/bytes.ts';
 import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
-import type { Span } from '../../../src/base/span.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 
 /** The longest time for which a node holds a pull that has nothing to report. */
@@ -68,4 +68,18 @@ export function readChange(reader: ByteReader): FeedChange {
     old: (flags & HAS_OLD) === 0 ? undefined : reader.bytes(),
     oldTs: (flags & HAS_OLD) === 0 ? undefined : (reader.f64() as Timestamp),
   };
+}
+
+/** Moves the reader past a change, and returns its timestamp. */
+export function skipChange(reader: ByteReader): Timestamp {
+  const flags = reader.u8();
+  reader.skip(reader.varint());
+  const ts = reader.f64() as Timestamp;
+  if ((flags & HAS_VALUE) !== 0) reader.skip(reader.varint());
+  if ((flags & HAS_OLD) !== 0) reader.skip(reader.varint() + Float64Array.BYTES_PER_ELEMENT);
+  return ts;
+}
+
+export function keyOfChange(bytes: Uint8Array, offset: number): Key {
+  return new ByteReader(bytes, offset + 1).key();
 }
