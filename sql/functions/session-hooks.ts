@@ -80,7 +80,6 @@ export interface SlotHooks {
     readonly isTemporary: boolean;
     readonly isTwoPhase: boolean;
   }): bigint;
-  createPhysical(): never;
   copy(
     from: string,
     name: string,

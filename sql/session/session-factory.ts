@@ -267,13 +267,13 @@ export class SqlSessionFactory implements SessionFactory {
     const database = databaseFor(known, options, this.#options.databases);
     const roles = rolesIn(known, database.oid);
     const role = admit(this.#shared, roles, options, database);
+    if (options.isReplication === true && role !== undefined)
+      requireReplicationRole(roles, role, 'start walsender');
     const shared = this.#databases.stateOf(database.oid);
     shared.catalogCache.put(roles);
     const ctx = new SessionState(shared, options, this.#options.serverSettings);
     const ofRole = initialSettings(roles, role?.oid ?? 0);
     ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
-    if (options.isReplication === true)
-      requireReplicationRole(roles, ctx.settings.config.sessionUser, 'start walsender');
     const session = new QuorateSession(ctx);
     this.#shared.sessions.set(options.processId, {
       database: database.oid,

@@ -1,12 +1,12 @@
 /** The functions on replication slots and positions. They check their arguments, and the session does the work. */
-import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import { LSN_BIAS, PG_LSN } from '../../types/modules/positions.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { BOOL, INT4, NAME, TEXT, VOID, recordOf } from '../../types/sql-type.ts';
+import { BOOL, BYTEA, INT4, NAME, TEXT, VOID, recordOf } from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
 import type { FunctionEntry, SetEntry } from '../function-entry.ts';
 import { entry, setEntry } from '../function-entry.ts';
@@ -23,6 +23,11 @@ const NEW_SLOT = record('slot_name:name lsn:pg_lsn');
 
 function slotAt(name: string, lsn: bigint): ArrayValue {
   return listArray([name, lsn - LSN_BIAS]);
+}
+
+function refuseMessage(): never {
+  const hint = 'Insert the message into a table that the consumer follows.';
+  throw notSupported('logical decoding messages are not supported', hint);
 }
 
 export const SLOT_FUNCTIONS: readonly FunctionEntry[] = [
@@ -47,9 +52,15 @@ export const SLOT_FUNCTIONS: readonly FunctionEntry[] = [
     'pg_create_physical_replication_slot',
     [NAME, optional(BOOL), optional(BOOL)],
     NEW_SLOT,
-    (_name, _reserves, _isTemporary, ctx) => ctx.slots.createPhysical(),
+    () => {
+      const hint =
+        'Use pg_create_logical_replication_slot() to stream changes, and BACKUP for backups.';
+      throw notSupported('physical replication slots are not supported', hint);
+    },
     VOLATILE,
   ),
+  entry('pg_logical_emit_message', [BOOL, TEXT, TEXT], PG_LSN, refuseMessage, VOLATILE),
+  entry('pg_logical_emit_message', [BOOL, TEXT, BYTEA], PG_LSN, refuseMessage, VOLATILE),
   entry(
     'pg_copy_logical_replication_slot',
     [NAME, NAME, optional(BOOL), optional(NAME)],
@@ -120,8 +131,7 @@ function changesEntries(isConsuming: boolean, isBinary: boolean): SetEntry[] {
 
 function pairsOf(list: readonly (string | null)[]): ChangesRequest['options'] {
   const texts = list.filter((each) => each !== null);
-  if (texts.length < list.length)
-    throw new SqlError(SQLSTATE.FEATURE_NOT_SUPPORTED, 'array must not contain nulls');
+  if (texts.length < list.length) throw notSupported('array must not contain nulls');
   if (texts.length % 2 !== 0)
     throw invalidParameterValue('array must have even number of elements');
   return texts.flatMap((name, i) => (i % 2 === 0 ? [[name, texts[i + 1]] as const] : []));

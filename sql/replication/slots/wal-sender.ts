@@ -123,8 +123,7 @@ export class WalSender {
 
   #onReply(update: StatusUpdate | undefined): void {
     this.#silentMs = 0;
-    // While the socket is full, the earlier request is still on its way.
-    if (this.#ports.channel.drained === undefined) this.#isReplyRequested = false;
+    this.#isReplyRequested = false;
     if (update === undefined) return;
     this.#replyMs = this.#ports.clock.wallMs();
     this.#ports.progress.acknowledge(update);

@@ -10,10 +10,7 @@ import { once } from '../../exec/evaluation-wait.ts';
 import type { ChangesRequest, SlotChange, SlotHooks } from '../../functions/session-hooks.ts';
 import type { LogicalStream } from '../../replication/decoding/logical-stream.ts';
 import { confirmedBy, formatLsn, lsnOf, xidOf } from '../../replication/lsn.ts';
-import {
-  physicalReplicationRefused,
-  twoPhaseRefused,
-} from '../../replication/slots/slot-errors.ts';
+import { twoPhaseRefused } from '../../replication/slots/slot-errors.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { ClaimedSlot } from './session-slots.ts';
 import { openDecoder, requireReplicationRole } from './slot-access.ts';
@@ -39,9 +36,6 @@ export function slotHooks(ctx: SessionContext): SlotHooks {
         if (ctx.block?.txn.hasWrites === true) throw afterWrites();
         return (await slots.create(options)).confirmed;
       }),
-    createPhysical: () => {
-      throw physicalReplicationRefused();
-    },
     copy: (from, name, changes) =>
       perform('copy slot', async () => {
         const source = await slots.find(from);
