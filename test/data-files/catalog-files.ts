@@ -47,6 +47,9 @@ function relationsFile(name: string, schema: string, kinds: string): DataFile {
 const OWN_ATTRIBUTES = [
   'conflicts',
   'database_sizes',
+  'index_suggestions',
+  'queries',
+  'query_nodes',
   'replication_slots',
   'scans',
   'table_upkeep',
