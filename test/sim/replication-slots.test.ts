@@ -203,6 +203,27 @@ describe('a replication slot', () => {
   });
 });
 
+describe('the slot functions', () => {
+  it('fail instead of restarting a statement that has consumed changes', async () => {
+    const { sql, connect } = await start(1);
+    await sql(`${CREATE}; INSERT INTO t VALUES (1, 'a')`);
+    const client = await connect();
+    await client.query('BEGIN; SELECT pg_current_xact_id(), count(*) FROM t WHERE id = 2');
+    await sql(`UPDATE t SET pad = 'b'`);
+    const count = `SELECT count(*) FROM pg_logical_slot_get_changes('s', NULL, NULL)`;
+    expect(await client.query(`UPDATE t SET pad = 'c' WHERE pad = 'a' AND (${count}) > 0`)).toEqual(
+      ['40001'],
+    );
+  });
+
+  it('create at most 100 slots', async () => {
+    const { sql, slot } = await start(1);
+    const create = `pg_create_logical_replication_slot('s' || i, 'pgoutput')`;
+    expect(await sql(`SELECT ${create} FROM generate_series(1, 101) i`)).toBe('53400');
+    expect(await slot('count(*)')).toBe('100');
+  });
+});
+
 describe("a slot's snapshot", () => {
   it('lets a role with REPLICATION copy for longer than any retention, while the slot advances', async () => {
     const { world, sql, connect } = await start(1, { feedRetentionMs: 5000 });
