@@ -282,7 +282,7 @@ groups:
         labels: { condition: subscription-retrying, severity: warning }
         annotations:
           summary: |-
-            Subscription {{ $labels.subscription }} in database {{ $labels.database }} is retrying after an error. See quorate_subscriptions.
+            Subscription {{ $labels.subscription }} in database {{ $labels.database }} is retrying after an error. Run "quorate doctor".
       - alert: QuorateSubscriptionBehind
         expr: |
           max by (job, database, subscription) (quorate_subscription_lag_seconds) > 60
