@@ -158,7 +158,7 @@ module.exports = {
     only(
       'pgwire',
       '^src/app/pgwire/',
-      `^(${BASICS}|src/base/env/|src/app/pgwire/|sql/(session|types|errors)/)`,
+      `^(${BASICS}|src/base/env/|src/app/pgwire/|sql/(session|types|errors|replication)/)`,
     ),
     {
       name: 'simulation-is-imported-by-its-commands-only',
