@@ -119,7 +119,6 @@ class Graph {
       () => this.#cast(),
       () => this.#trigger(),
       () => this.#policy(),
-      () => this.#publication(),
       () => this.#index(),
       () => this.#column('default'),
       () => this.#column('generated'),
@@ -134,6 +133,8 @@ class Graph {
       () => this.#column('typed'),
     );
     while (makers.length > 0) makers.splice(dice.int(0, makers.length - 1), 1)[0]!();
+    // No object depends on a publication, and it comes late so that it can name any table and column.
+    this.#publication();
     this.#subscription();
   }
 
