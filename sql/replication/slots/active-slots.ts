@@ -1,5 +1,4 @@
 /** The slots that the sessions of one node hold, for the views and for an orderly shutdown. */
-import type { Timer } from '../../../src/base/env/env.ts';
 import type { SenderReport } from './consumer-progress.ts';
 
 /** How long readers and a shutdown wait for closed sessions to give up their slots. */
@@ -17,7 +16,7 @@ export interface ActiveSlot {
 }
 
 export interface SlotScheduler {
-  after(delayMs: number, fn: () => void): Pick<Timer, 'cancel'>;
+  after(delayMs: number, fn: () => void): { cancel(): void };
 }
 
 export class ActiveSlots {
