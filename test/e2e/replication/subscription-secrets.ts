@@ -15,7 +15,7 @@ export function testSubscriptionSecrets(shared: () => Servers): void {
     await target.query('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (424242)');
     const create = `CREATE SUBSCRIPTION secrets CONNECTION '${source.conninfo(SECURED)}' PUBLICATION p`;
     const session = await target.connect();
-    await session.query(create);
+    await session.execute(create, []);
     const shown = [
       await target.query(`SELECT query FROM pg_stat_activity WHERE pid = ${session.processId}`),
       await target.query(

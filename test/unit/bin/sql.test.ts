@@ -72,6 +72,12 @@ it.each<[string, (text: string) => Buffer]>([
   expect(lines).toEqual([Buffer.from('ab ä😀\r\n').toString('latin1'), 'c', undefined]);
 });
 
+it('does not show the line of a statement with a password', () => {
+  expect(describeError({ message: 'm', position: '1' }, "ALTR ROLE a PASSWORD 'secret'")).toBe(
+    'ERROR:  m',
+  );
+});
+
 it.each([
   ['a\r\n\tb ^c\r\nd', 'LINE 2:  b c', 11],
   ['日本😀e\u0301 ^x', 'LINE 1: 日本😀e\u0301 x', 16],

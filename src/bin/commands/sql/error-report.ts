@@ -1,6 +1,7 @@
 /** Formats the errors and notices of a server as psql does, with the SQLSTATE added. */
 import { printable } from '../../../app/import/printable.ts';
 import { displayWidth, printableLines } from '../output.ts';
+import { mayContainPassword } from '../../../base/hide-passwords.ts';
 
 interface ErrorFields {
   readonly severity?: string;
@@ -21,7 +22,10 @@ const COLUMNS_AFTER_CARET = 10;
 /** The number of UTF-16 code units on each side of the caret that are measured. */
 const WINDOW_UNITS = 8 * EXCERPT_COLUMNS;
 
-/** With `statement`, the report shows the line that contains the error. Control characters are escaped. */
+/**
+ * With `statement`, the report shows the line that contains the error, unless the statement may contain a password.
+ * Control characters are escaped.
+ */
 export function describeError(error: unknown, statement?: string): string {
   const fields = error as ErrorFields;
   const { severity = 'ERROR', message = String(error), code, position, internalQuery } = fields;
@@ -37,7 +41,9 @@ export function describeError(error: unknown, statement?: string): string {
   };
   const lines = [
     `${severity}:  ${message}${suffix}`,
-    ...(text === undefined || at === undefined ? [] : excerptAt(text, Number(at))),
+    ...(text === undefined || at === undefined || mayContainPassword(text)
+      ? []
+      : excerptAt(text, Number(at))),
     ...Object.entries(labeled).flatMap(([label, value]) =>
       value === undefined ? [] : `${label}:  ${value}`,
     ),

@@ -232,6 +232,14 @@ it('restores publications with a database, and applies the live ones to a restor
   expect(await restoreDifferences(script)).toEqual([]);
 });
 
+it('restores a subscription with its owner and its comment', async () => {
+  const script = `> create role boss superuser
+> create subscription s connection 'host=a' publication p with (connect = false)
+> alter subscription s owner to boss
+> comment on subscription s is 'from a'`;
+  expect(await restoreDifferences(script)).toEqual([]);
+});
+
 it.each(['dependency-graph'])('restores the final state of the script %s', async (name) => {
   const script = readFileSync(new URL(`../../../golden/sql/${name}.txt`, import.meta.url), 'utf8');
   expect(await restoreDifferences(script)).toEqual([]);
