@@ -3,18 +3,15 @@ import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { describedDatabase } from '../../catalog/roles/databases.ts';
 import { subscriptionsIn, subscriptionsOf } from '../../catalog/roles/subscriptions.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import { aclTexts } from '../../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
-import { ofNonRelations, ofRoles } from '../../pg-catalog/row-sources.ts';
-import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
+import { ofRoles } from '../../pg-catalog/row-sources.ts';
 import { LSN_BIAS } from '../../types/modules/positions.ts';
 
 export const SUBSCRIPTION_INTROSPECTION: Introspection = {
   rows: {
     pg_subscription: [ofRoles(subscriptionRows)],
-    pg_init_privs: [ofNonRelations(columnPrivilegeRows)],
   },
   ...globalNaming('subscription', CLASS.subscription, ({ roles }) =>
     subscriptionsIn(roles, describedDatabase(roles)),
@@ -38,14 +35,4 @@ function subscriptionRows(roles: RolesDescriptor): Iterable<SystemRow> {
     subsynccommit: each.synchronousCommit,
     subpublications: each.publications,
   }));
-}
-
-/** Marks the privileges on the public columns of `pg_subscription` as built in, so that dumps leave them out. */
-function columnPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  const table = schema.relation(CLASS.subscription);
-  return (table?.kind === 'table' ? table.columns : []).flatMap(({ acl }, i) => {
-    if (acl === undefined) return [];
-    const place = { objoid: CLASS.subscription, classoid: CLASS.relation, objsubid: i + 1 };
-    return { ...place, privtype: 'i', initprivs: aclTexts(schema.roles, acl) };
-  });
 }

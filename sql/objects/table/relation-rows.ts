@@ -160,8 +160,9 @@ function columnsOf(
   others: RelationFacts['others'],
   roles = INITIAL_ROLES,
 ): readonly SystemRow[] {
+  // The privileges on system relations are fixed. They are not shown, so that dumps leave them out.
   const aclOf = ({ acl }: { readonly acl?: Acl | undefined }): SystemRow =>
-    acl === undefined ? {} : { attacl: aclTexts(roles, acl) };
+    acl === undefined || isSystemRelation(relation) ? {} : { attacl: aclTexts(roles, acl) };
   switch (relation.kind) {
     case 'view':
       return relation.columns.map((column, i) => ({
