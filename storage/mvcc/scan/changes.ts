@@ -146,13 +146,8 @@ async function addFromEngine(
   const stream = new MergedVersionStream(tables, engine, query.span, -1);
   try {
     let versions: Version[] = [];
-    // The engine leaves out old extents, which can hold what a version in a memtable has replaced.
     const add = (at: Key): boolean =>
-      page.add(
-        at,
-        versions,
-        query.wantsOld && tables.every((each) => each.newest(at) === undefined),
-      );
+      page.add(at, versions, query.wantsOld && hasChangeOnDisk(tables, at, versions, query.after));
     let first: Key | undefined;
     let key: Key | undefined;
     let bytes = 0;
@@ -180,6 +175,20 @@ async function addFromEngine(
     await stream.close();
     await snapshot.close();
   }
+}
+
+/**
+ * Whether one of the key's changes is in no memtable. The scan then has its whole history. Otherwise the replaced
+ * version may be in an old extent, which the scan leaves out.
+ */
+function hasChangeOnDisk(
+  tables: readonly Memtable[],
+  key: Key,
+  versions: readonly Version[],
+  after: Timestamp,
+): boolean {
+  const count = versions.length - Number((versions.at(-1)?.ts ?? after) <= after);
+  return count > 0 && count > versionsIn(tables, key, after).length;
 }
 
 /**

@@ -84,7 +84,7 @@ class SlotReader {
   }
 }
 
-/** Groups messages by transaction. It leaves out pgoutput's Relation messages, which each read sends anew. */
+/** Groups messages by transaction. It leaves out pgoutput's Relation messages, which each read sends again. */
 function transactionsOf(rows: readonly (readonly (string | null)[])[]): Transaction[] {
   const transactions: Transaction[] = [];
   let messages: Transaction['messages'][number][] = [];
