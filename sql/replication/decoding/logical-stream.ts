@@ -18,7 +18,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DatabaseFeed, readDescriptors } from '../../feed/database-feed.ts';
-import type { Descriptors, TableSelector } from '../../feed/followed-tables.ts';
+import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
 import { rowOffset } from '../lsn.ts';
 import { Pgoutput } from './pgoutput.ts';
@@ -30,6 +30,7 @@ import type {
   OutputBatch,
   PluginName,
 } from './stream-api.ts';
+import { streamNames } from './stream-names.ts';
 import { isKeyChange, TableRoute } from './table-route.ts';
 import { TestDecoding } from './test-decoding.ts';
 import { ValuePrinter } from './value-printer.ts';
@@ -75,10 +76,10 @@ export class LogicalStream {
     this.isBinary = options.plugin === 'pgoutput';
     this.#ports = ports;
     this.#options = options;
-    const descriptors = (): Descriptors => must(this.#feed).descriptors;
+    const names = streamNames(options.builtIns, () => must(this.#feed));
     this.#plugin = PLUGINS[options.plugin]({
       out: this.#out,
-      printer: new ValuePrinter(options.format, options.encoding, descriptors),
+      printer: new ValuePrinter(options.format, options.encoding, names),
       options: options.options,
       warn: (message) => options.onWarning?.(message),
     });

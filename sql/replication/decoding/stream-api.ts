@@ -3,6 +3,7 @@ import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { SteadyFeedPorts } from '../../../src/base/kv/steady-feed.ts';
 import type { ScratchFiles } from '../../../src/base/scratch.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 
@@ -30,6 +31,8 @@ export interface LogicalStreamOptions {
   readonly format: FormatContext;
   /** The encoding of the values in pgoutput's messages. The other plugins write UTF-8, as in PostgreSQL. */
   readonly encoding: TextEncoding;
+  /** Returns the catalog of a database that has only the built-in objects. */
+  readonly builtIns: () => SchemaSnapshot;
   /** What operators see as the feed's purpose. */
   readonly purpose?: string | undefined;
   /** Receives warnings for the consumer, such as that a publication was dropped. */

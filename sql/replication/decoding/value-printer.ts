@@ -1,16 +1,13 @@
 /** Prints values and type names for output plugins, by the consumer's settings and the catalog as of each commit. */
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { isReg, withNames } from '../../binder/named-oids.ts';
-import { isOwnable } from '../../catalog/descriptors.ts';
-import type { Descriptors } from '../../feed/followed-tables.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { FormatContext, ObjectNames } from '../../types/format-context.ts';
-import { shippedName } from '../../types/search/shipped.ts';
-import { REGTYPE, TIMESTAMPTZ, type SqlType } from '../../types/sql-type.ts';
+import { TIMESTAMPTZ, type SqlType } from '../../types/sql-type.ts';
 import { encodeText, isPlainString, textEncoderFor } from '../../types/text-format.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
-import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
+import { catalogNameOf } from '../../types/type-registry.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
 import { commitMicros } from '../lsn.ts';
 import type { RelationChange } from './relation.ts';
@@ -22,10 +19,10 @@ export class ValuePrinter {
   readonly #format: FormatContext;
   readonly #names: Pick<ObjectNames, 'nameOf'>;
 
-  constructor(format: FormatContext, encoding: TextEncoding, descriptors: () => Descriptors) {
+  constructor(format: FormatContext, encoding: TextEncoding, names: Pick<ObjectNames, 'nameOf'>) {
     this.encoding = encoding;
     this.#format = format;
-    this.#names = { nameOf: (type, oid) => objectName(descriptors(), type, oid) };
+    this.#names = names;
   }
 
   /** Returns the function that prints the values of a type, except for NULL. */
@@ -52,14 +49,6 @@ export class ValuePrinter {
       return this.of(type)(now) !== this.of(oldType)(before);
     });
   }
-}
-
-/** Names the objects that have descriptors, and built-in types. Any other OID is printed as a number. */
-function objectName(descriptors: Descriptors, type: number, oid: number): string {
-  const object = descriptors.get(oid);
-  if (object !== undefined && isOwnable(object)) return qualifiedName(object);
-  const builtIn = type === REGTYPE.oid ? typeOfOid(oid) : undefined;
-  return builtIn ? displayName(builtIn) : (shippedName(type, oid) ?? String(oid));
 }
 
 export function qualifiedName({ schema, name }: { schema: string; name: string }): string {

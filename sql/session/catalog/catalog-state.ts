@@ -25,7 +25,7 @@ import type { CatalogLists } from '../../pg-catalog/schema-snapshot.ts';
 import { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { lazy } from '../../../src/base/lazy.ts';
 
-const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
+export const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
 
 /** Number of descriptors that are applied to a snapshot in one step, without yielding. */
 const APPLIED_AT_ONCE = 500;

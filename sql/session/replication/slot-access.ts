@@ -7,6 +7,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { LogicalStream } from '../../replication/decoding/logical-stream.ts';
 import type { LogicalStreamOptions } from '../../replication/decoding/stream-api.ts';
 import type { SlotDefinition } from '../../replication/slots/slot-rows.ts';
+import { initialSnapshot } from '../catalog/catalog-state.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 
@@ -35,6 +36,7 @@ export function openDecoder(
     plugin,
     format,
     encoding,
+    builtIns: initialSnapshot,
     purpose: slotProtectionOwner(name),
     onWarning: (message) => ctx.warn(SQLSTATE.WARNING, message),
   });

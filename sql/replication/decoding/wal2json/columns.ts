@@ -30,11 +30,13 @@ export function jsonColumnsOf(
   const primaryIds = primaryKeyIds(table);
   return columns.map(({ column, ordinal, type, isKey }, i) => {
     const base = (flags['include-domain-data-type'] ? type.domain?.base : undefined) ?? type;
-    const print = jsonPrinter(type, printer.of(type), flags['numeric-data-types-as-string']);
+    // Format 2 uses a domain's base type only for its name.
+    const effective = version === 1 ? base : type;
+    const print = jsonPrinter(effective, printer.of(type), flags['numeric-data-types-as-string']);
     return {
       name: JSON.stringify(column.name),
       type: typeName(base, version === 2 || flags['include-typmod']),
-      typeOid: typeOid(version === 1 ? base : type),
+      typeOid: typeOid(effective),
       position: i + 1,
       isOptional: !column.isNotNull,
       default: JSON.stringify(column.defaultSql === undefined ? null : deparseDefault(column)),

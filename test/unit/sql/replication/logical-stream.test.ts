@@ -7,6 +7,7 @@ import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
 import type { PluginName } from '../../../../sql/replication/decoding/stream-api.ts';
 import { confirmedBy, lsnHigh, lsnLow, lsnOf } from '../../../../sql/replication/lsn.ts';
+import { initialSnapshot } from '../../../../sql/session/catalog/catalog-state.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { UTF8 } from '../../../../sql/types/text/encoding.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
@@ -59,6 +60,7 @@ async function setUp(schema: string) {
         after,
         format: DEFAULT_FORMAT,
         encoding: UTF8,
+        builtIns: initialSnapshot,
         onWarning: (message) => warnings.push(message),
         signal: new AbortController().signal,
       },
@@ -262,6 +264,18 @@ describe('the text plugins', () => {
         columntypes: ['"a b"."c""d"', 'double precision', 'regclass', 'text'],
         columnvalues: ['x', null, 'public."t"","', '"\\\n'],
       },
+    ]);
+  });
+
+  it('name functions and built-in objects as of each commit', async () => {
+    const { run } = await setUp(`CREATE FUNCTION f(int) RETURNS int RETURN 1;
+      CREATE TABLE t (own regprocedure, built_in regproc, catalog regclass, nothing regproc)`);
+    const insert = (name: string) => `INSERT INTO t VALUES ('${name}(int)', 'now', 'pg_type', 0)`;
+    const texts = [insert('f'), 'ALTER FUNCTION f RENAME TO g', insert('g')];
+    const messages = await run(texts, 'wal2json', {});
+    expect(messages.map((each) => JSON.parse(String(each)).change[0].columnvalues)).toEqual([
+      ['public.f(integer)', 'now', 'pg_type', '-'],
+      ['public.g(integer)', 'now', 'pg_type', '-'],
     ]);
   });
 
