@@ -61,9 +61,10 @@ const TRANSACTIONS = [
   `INSERT INTO ${ODD} VALUES (1, 'x')`,
   `DELETE FROM ${ODD}`,
   'BEGIN; DELETE FROM plain; ROLLBACK',
-  'ALTER TABLE plain ADD added date, DROP twice',
-  "INSERT INTO plain VALUES (5, 5, 'five', '2024-02-03')",
-  'ALTER TABLE plain RENAME note TO remark',
+  'ALTER TABLE plain ADD added date',
+  "INSERT INTO plain VALUES (5, 5, 'five', DEFAULT, '2024-02-03')",
+  // Dropping another column than the last would change positions, because Quorate leaves no gaps in them.
+  'ALTER TABLE plain DROP added; ALTER TABLE plain RENAME note TO remark',
   'UPDATE plain SET n = 0 WHERE id = 3',
   'ALTER TABLE keyless REPLICA IDENTITY FULL',
   'UPDATE keyless SET n = 2',

@@ -16,6 +16,9 @@ export const SECURED = { user: 'secured', password: 'correct-horse-7' } as const
 
 const HBA = `host all ${SECURED.user} ${HOST}/32 scram-sha-256\nhost all all ${HOST}/32 trust\n`;
 
+/** Statements that may create objects. A subscription's statements are left out, because they wait for a publisher. */
+const DDL = /^(?!.*SUBSCRIPTION).*\b(?:CREATE|ALTER|TRUNCATE)\b/s;
+
 export type ServerName = 'quorate' | PostgresVersion;
 export type Rows = readonly (readonly (string | null)[])[];
 
@@ -28,6 +31,7 @@ export class Servers {
   readonly cluster: ProcessCluster;
   readonly #postgres: ReadonlyMap<PostgresVersion, RealPostgres>;
   readonly #databases: Database[] = [];
+  #lastDdl: Promise<unknown> = Promise.resolve();
 
   static async start(versions: readonly PostgresVersion[]): Promise<Servers> {
     const [cluster, ...postgres] = await Promise.all([
@@ -71,6 +75,16 @@ export class Servers {
     await admin.query(`CREATE DATABASE ${name}`);
     admin.disconnect();
     return this.database(server, name);
+  }
+
+  /**
+   * Runs Quorate's schema changes one at a time. All databases take their OIDs from one counter, and on a busy machine
+   * the wait for its lock can time out.
+   */
+  queueDdl<T>(run: () => Promise<T>): Promise<T> {
+    const result = this.#lastDdl.then(run);
+    this.#lastDdl = result.catch(() => undefined);
+    return result;
   }
 
   /** Waits as `until` does. A timeout shows the end of every server's log. */
@@ -135,7 +149,12 @@ export class Database {
   }
 
   /** Runs statements as one simple query in any session of the pool, and returns the rows of the last one. */
-  async query(sql: string): Promise<Rows> {
+  query(sql: string): Promise<Rows> {
+    const isQueued = this.server === 'quorate' && DDL.test(sql);
+    return isQueued ? this.servers.queueDdl(() => this.#run(sql)) : this.#run(sql);
+  }
+
+  async #run(sql: string): Promise<Rows> {
     const idle = this.#idle.pop();
     const client = idle?.isOpen === true ? idle : await this.connect();
     try {
