@@ -49,7 +49,7 @@ export function typeRow(type: SqlType, typnamespace: number): SystemRow {
     typnamespace,
     typlen: length,
     typbyval: isByValue,
-    typtype: domain ? 'd' : (kind ?? (category === 'P' ? 'p' : 'b')),
+    typtype: domain ? 'd' : (kind ?? (category === 'P' || category === 'X' ? 'p' : 'b')),
     typrelid: kind === 'c' && !domain ? type.oid : 0,
     typcategory: category,
     typispreferred: isPreferredType(type) && !domain,
