@@ -78,8 +78,8 @@ export class Servers {
   }
 
   /**
-   * Runs Quorate's schema changes one at a time. All databases take their OIDs from one counter, and on a busy machine
-   * the wait for its lock can time out.
+   * Runs Quorate's schema changes one at a time. `CREATE DATABASE` and some extensions lock the cluster's list of roles
+   * and databases. On a busy machine, concurrent changes then run out of retries, or time out.
    */
   queueDdl<T>(run: () => Promise<T>): Promise<T> {
     const result = this.#lastDdl.then(run);
