@@ -45,6 +45,8 @@ export interface DatabaseFeedOptions<Route> extends Pick<
 > {
   readonly database: number;
   readonly selector: TableSelector<Route>;
+  /** Whether the consumer can take a delete and an insert in place of an update (`unique-swaps.ts`). */
+  readonly maySplitUpdates: (route: Route) => boolean;
 }
 
 export interface DatabaseBatch {
@@ -185,9 +187,11 @@ export class DatabaseFeed<Route> {
   }
 
   #receiveRow(change: FeedChange): void {
-    const table = this.#tables.get(must(tableIdOf(change.key)))?.table;
-    if (table !== undefined && change.ts > this.#resolved && isRowChange(table, change))
-      this.#swaps.add(table, change);
+    const followed = this.#tables.get(must(tableIdOf(change.key)));
+    if (followed === undefined || change.ts <= this.#resolved) return;
+    if (!isRowChange(followed.table, change)) return;
+    if (this.#options.maySplitUpdates(followed.route)) this.#swaps.add(followed.table, change);
+    else this.#order.push(change);
   }
 
   async #fetch(): Promise<void> {

@@ -176,6 +176,22 @@ describe('a replication slot', () => {
     expect(node().status().warnings).toEqual([]);
   });
 
+  it('is not renewed by a consumer whose stream always fails', async () => {
+    const { world, sql, connect, slot } = await start(1, { feedRetentionMs: 3000 });
+    await sql('CREATE PUBLICATION p FOR TABLE t WHERE (1 / id > 0)');
+    await sql(CREATE.replace('test_decoding', 'pgoutput'));
+    await sql('INSERT INTO t VALUES (0)');
+    const consumer = await connect();
+    const answers = new Set<string>();
+    for (let i = 0; i < 8; i++) {
+      consumer.send(serialize.query(`${START} (proto_version '1', publication_names 'p')`));
+      await world.run(1000);
+      for (const line of await consumer.request()) answers.add(line);
+    }
+    expect([...answers]).toEqual(['CopyBoth', '22012', '55000']);
+    expect(await slot('wal_status')).toBe('lost');
+  });
+
   it('is lost by a recovery, and dropped with its database or its temporary session', async () => {
     const { world, node, sql, connect, slot, protections, startSweeper } = await start(1);
     await sql('CREATE DATABASE other');

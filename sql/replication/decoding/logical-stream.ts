@@ -10,17 +10,18 @@ import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import { lazy } from '../../../src/base/lazy.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import { keyAfter } from '../../../src/base/span.ts';
-import { justBefore, TS_MAX, type Timestamp } from '../../../src/base/timestamp.ts';
+import { justBefore, TS_MAX, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import type { Publishing } from '../../catalog/publications.ts';
 import { decodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
-import { DatabaseFeed, readDescriptors } from '../../feed/database-feed.ts';
+import { DatabaseFeed, readDescriptors, type DatabaseBatch } from '../../feed/database-feed.ts';
 import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
-import { rowOffset } from '../lsn.ts';
+import { formatLsn, LSN_OFFSET, lsnOf, rowOffset } from '../lsn.ts';
 import { Pgoutput } from './pgoutput.ts';
 import { Output, type Plugin, type PluginHost } from './plugin.ts';
 import { withFullIdentity, type RelationChange } from './relation.ts';
@@ -31,13 +32,16 @@ import type {
   PluginName,
 } from './stream-api.ts';
 import { streamNames } from './stream-names.ts';
-import { isKeyChange, TableRoute } from './table-route.ts';
+import { canSplitUpdates, isKeyChange, TableRoute } from './table-route.ts';
 import { TestDecoding } from './test-decoding.ts';
 import { ValuePrinter } from './value-printer.ts';
 import { wal2json } from './wal2json/plugin.ts';
 
-/** A route is compiled at its table's first change. A conflict between publications is also reported only then. */
-type LazyRoute = () => TableRoute;
+interface LazyRoute {
+  /** A route is compiled at its table's first change. A conflict between publications is also reported only then. */
+  readonly get: () => TableRoute;
+  readonly maySplitUpdates: boolean;
+}
 
 const PLUGINS: Readonly<Record<PluginName, (host: PluginHost) => Plugin>> = {
   pgoutput: (host) => new Pgoutput(host),
@@ -59,6 +63,8 @@ export class LogicalStream {
   /** The transaction that the plugin has begun, and the number of its changes so far. */
   #openTs: Timestamp | undefined;
   #changeCount = 0;
+  /** The transaction that is being decoded. All earlier ones are complete in the output. */
+  #currentTs = TS_ZERO;
   /** The truncates of the current transaction. Foreign keys require them to be sent in one message. */
   #truncates: RowChange[] = [];
 
@@ -107,7 +113,16 @@ export class LogicalStream {
       const select = this.#plugin.select(descriptors);
       return (table) => routeOf(table, select);
     };
-    const options = { database, after, selector, paceMs: PACE_MS, purpose, signal };
+    const maySplitUpdates = (route: LazyRoute): boolean => route.maySplitUpdates;
+    const options = {
+      database,
+      after,
+      selector,
+      maySplitUpdates,
+      paceMs: PACE_MS,
+      purpose,
+      signal,
+    };
     this.#feed = await DatabaseFeed.open({ kv, scheduler: env.scheduler, scratch }, options);
     // A publication that is created after the stream's start counts from its own commit.
     if (this.#missingPublications(this.#feed.descriptors.values()).length === 0) return;
@@ -131,23 +146,38 @@ export class LogicalStream {
     let known = feed.catalogTs;
     let missing = this.#missingPublications(feed.descriptors.values());
     for (;;) {
-      const { changes, resolved } = await feed.next();
+      const batch = await feed.next();
       if (feed.catalogTs !== known) [known, missing] = [feed.catalogTs, this.#warnOfDrops(missing)];
-      for (const change of changes) {
-        const { kind, ts, table } = change;
-        const truncatesTs = this.#truncates[0]?.ts;
-        if (truncatesTs !== undefined && (kind !== 'truncate' || ts !== truncatesTs))
-          yield* this.#sendTruncates();
-        if (this.#openTs !== ts) this.#commit();
-        if (kind === 'truncate') this.#truncates.push(change);
-        else this.#send(ts, feed.routeOf(table.id)().changeOf(kind, change));
-        if (this.#isFull()) yield this.#out.take(justBefore(ts));
+      try {
+        yield* this.#decode(batch);
+      } catch (error) {
+        if (!(error instanceof SqlError)) throw error;
+        // The error will recur at this commit, so the consumer must get the earlier ones first.
+        const ts = this.#currentTs;
+        const earlier = this.#out.take(justBefore(ts));
+        yield { ...earlier, messages: earlier.messages.filter((each) => each.ts < ts) };
+        throw withCommitPosition(error, ts);
       }
-      if ((this.#truncates[0]?.ts ?? TS_MAX) <= resolved) yield* this.#sendTruncates();
-      if ((this.#openTs ?? TS_MAX) <= resolved) this.#commit();
-      else if (isBroken('SLOT-1')) this.#changeCount = 0;
-      yield this.#out.take(resolved);
     }
+  }
+
+  async *#decode({ changes, resolved }: DatabaseBatch): AsyncGenerator<OutputBatch, void> {
+    const feed = must(this.#feed);
+    for (const change of changes) {
+      const { kind, ts, table } = change;
+      const truncatesTs = this.#truncates[0]?.ts;
+      if (truncatesTs !== undefined && (kind !== 'truncate' || ts !== truncatesTs))
+        yield* this.#sendTruncates();
+      if (this.#openTs !== ts) this.#commit();
+      this.#currentTs = ts;
+      if (kind === 'truncate') this.#truncates.push(change);
+      else this.#send(ts, feed.routeOf(table.id).get().changeOf(kind, change));
+      if (this.#isFull()) yield this.#out.take(justBefore(ts));
+    }
+    if ((this.#truncates[0]?.ts ?? TS_MAX) <= resolved) yield* this.#sendTruncates();
+    if ((this.#openTs ?? TS_MAX) <= resolved) this.#commit();
+    else if (isBroken('SLOT-1')) this.#changeCount = 0;
+    yield this.#out.take(resolved);
   }
 
   /** Warns about the publications that have disappeared, and returns all that are missing now. */
@@ -182,27 +212,29 @@ export class LogicalStream {
   }
 
   /**
-   * A change of the primary key appears as a truncate and an insert for each row. If the consumer does not get that
-   * truncate, or a foreign key would make it fail, the old rows are deleted one by one instead.
+   * A change of the primary key appears as a truncate and an insert for each row. Where that truncate is not safe,
+   * the old rows are deleted one by one instead. They are left alone unless both deletes and inserts are published.
    */
   async *#sendTruncates(): AsyncGenerator<OutputBatch, void> {
     const all = this.#truncates.splice(0).map((change) => {
-      const route = must(this.#feed).routeOf(change.table.id)();
+      const route = must(this.#feed).routeOf(change.table.id).get();
       return { change, route, as: route.publishing.as };
     });
+    const rekeyed = new Set(all.flatMap(({ change }) => (isKeyChange(change) ? change.table : [])));
     const sent = all.filter(
       ({ change, route, as }) =>
         as === change.table &&
         route.publishing.operations.has('truncate') &&
-        !(isKeyChange(change) && isReferenced(as)),
+        (!rekeyed.has(as) || canReloadByTruncate(route.publishing)),
     );
     const { ts } = must(all[0]).change;
     const relations = sent.map(({ route }) => route.relation);
     if (relations.length > 0) this.#plugin.truncate(ts, this.#nextOffset(ts), relations);
     const truncated = new Set(sent.map(({ as }) => as));
     for (const { change, route, as } of all) {
-      if (truncated.has(as) || !isKeyChange(change) || isPartitioned(change.table)) continue;
-      if (route.publishing.operations.has('delete')) yield* this.#deleteOldRows(change, route);
+      if (truncated.has(as) || isPartitioned(change.table) || !canReload(route.publishing))
+        continue;
+      if (rekeyed.has(change.table) || rekeyed.has(as)) yield* this.#deleteOldRows(change, route);
     }
   }
 
@@ -242,13 +274,39 @@ function routeOf(
 ): LazyRoute | undefined {
   try {
     const publishing = select(table);
-    return publishing && lazy(() => new TableRoute(table, publishing));
+    if (publishing === undefined) return undefined;
+    const get = lazy(() => new TableRoute(table, publishing));
+    return { get, maySplitUpdates: canSplitUpdates(table, publishing) };
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    return () => {
+    const get = (): never => {
       throw error;
     };
+    return { get, maySplitUpdates: false };
   }
+}
+
+function withCommitPosition(error: SqlError, ts: Timestamp): SqlError {
+  const [commit, end] = [lsnOf(ts, LSN_OFFSET.commit), lsnOf(ts)].map(formatLsn);
+  const skip = `To skip the transaction, consume the changes up to ${commit}, and then call pg_replication_slot_advance() with ${end}.`;
+  return error.with({
+    context: `decoding the transaction that committed at ${commit}`,
+    hint: error.hint === undefined ? skip : `${error.hint} ${skip}`,
+  });
+}
+
+function canReload({ operations }: Publishing): boolean {
+  return operations.has('delete') && operations.has('insert');
+}
+
+/**
+ * Whether a truncate removes only the rows that a change of the key inserts again. A partition may already have had the
+ * new key of its parent. The subscriber of a row filter may have rows from other sources.
+ */
+function canReloadByTruncate(publishing: Publishing): boolean {
+  const { as, filters } = publishing;
+  const isFiltered = filters.insert.length > 0 || filters.delete.length > 0;
+  return canReload(publishing) && !isFiltered && !isPartitioned(as) && !isReferenced(as);
 }
 
 /** Whether another table has a foreign key to this one, or to a partitioned table above it. */

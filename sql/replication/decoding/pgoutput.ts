@@ -68,8 +68,8 @@ export class Pgoutput implements Plugin {
   readonly #isBinary: boolean;
   readonly #writersOf = perRelation(({ columns }) => columns.map((each) => this.#writerOf(each)));
   readonly #preambleOf = perRelation((relation) => this.#preamble(relation));
-  /** The description of each table that the consumer has last received. */
-  readonly #described = new Map<number, Relation>();
+  /** The description of each table that the consumer has last received. It is freed with that table version. */
+  readonly #described = new WeakMap<TableDescriptor, Relation>();
 
   constructor(host: PluginHost) {
     this.#host = host;
@@ -180,11 +180,11 @@ export class Pgoutput implements Plugin {
 
   /** Sends the Type and Relation messages of a table, unless the consumer has them for this version of it. */
   #describe(ts: Timestamp, offset: number, relation: Relation): void {
-    const last = this.#described.get(relation.table.id);
+    const last = this.#described.get(relation.table);
     if (last === relation) return;
-    this.#described.set(relation.table.id, relation);
+    this.#described.set(relation.table, relation);
     const messages = this.#preambleOf(relation);
-    if (last?.table === relation.table && this.#preambleOf(last).at(-1) === messages.at(-1)) return;
+    if (last !== undefined && this.#preambleOf(last).at(-1) === messages.at(-1)) return;
     for (const message of messages) {
       this.#out.writer.latin1(message);
       this.#out.end(ts, offset, true);

@@ -155,10 +155,13 @@ export class WalSender {
     }
   }
 
-  /** A consumer that leaves messages unacknowledged does not renew its slot, even if it keeps reconnecting. */
+  /**
+   * A consumer does not renew its slot by reconnecting, if it leaves messages unacknowledged or its stream fails before
+   * it has caught up.
+   */
   get #hasProgress(): boolean {
-    const { progress } = this.#ports;
-    return progress.confirmed > this.#stored || progress.isIdle;
+    const { progress, startedTs } = this.#ports;
+    return progress.confirmed > this.#stored || (progress.isIdle && progress.resolved >= startedTs);
   }
 
   #storeIfDue(): void {

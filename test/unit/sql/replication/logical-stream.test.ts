@@ -6,7 +6,7 @@ import { coverSpans } from '../../../../sql/feed/followed-tables.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
 import type { PluginName } from '../../../../sql/replication/decoding/stream-api.ts';
-import { confirmedBy, lsnHigh, lsnLow, lsnOf } from '../../../../sql/replication/lsn.ts';
+import { confirmedBy, formatLsn, lsnHigh, lsnLow, lsnOf } from '../../../../sql/replication/lsn.ts';
 import { initialSnapshot } from '../../../../sql/session/catalog/catalog-state.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { UTF8 } from '../../../../sql/types/text/encoding.ts';
@@ -187,6 +187,58 @@ describe('pgoutput', () => {
       'ALTER TABLE t ALTER id TYPE numeric',
     );
     expect(lines).toEqual(['R t f *id,*n', 'D t O(1,10)', 'D t O(2,20)', 'R t d *id,n', ...rows]);
+  });
+
+  it('keeps the rows that a new key does not insert again', async () => {
+    const { published } =
+      await setUp(`${TABLE} CREATE TABLE m (id int NOT NULL) PARTITION BY LIST (id);
+      CREATE TABLE keyed PARTITION OF m (PRIMARY KEY (id)) FOR VALUES IN (1);
+      CREATE TABLE keyless PARTITION OF m DEFAULT; INSERT INTO m VALUES (1), (2);
+      CREATE PUBLICATION p FOR TABLE t, m WITH (publish_via_partition_root)`);
+    const lines = await published(
+      'ALTER TABLE m ADD PRIMARY KEY (id)',
+      "ALTER PUBLICATION p SET (publish = 'update, delete, truncate')",
+      'ALTER TABLE t ALTER id TYPE bigint',
+    );
+    expect(lines).toEqual(['R m f *id', 'D m O(2)', 'R m d *id', 'I m N(2)']);
+  });
+
+  it('splits updates of unique columns only if deletes and inserts are published too', async () => {
+    const { published } = await setUp(`${TABLE} CREATE UNIQUE INDEX ON t (n); ${ALL}`);
+    const lines = await published(
+      'UPDATE t SET n = n + 1',
+      "ALTER PUBLICATION p SET (publish = 'insert, update')",
+      'UPDATE t SET n = n + 1',
+    );
+    expect(lines.map((line) => line[0]).join('')).toBe('RDDIIUU');
+  });
+
+  it('filters the old rows of a converted column by their own type', async () => {
+    const { published } = await setUp(`${TABLE} ALTER TABLE t REPLICA IDENTITY FULL;
+      CREATE PUBLICATION p`);
+    const convert = (type: string, filter: string) =>
+      `ALTER TABLE t ALTER n TYPE ${type}; ALTER PUBLICATION p ADD TABLE t WHERE (${filter})`;
+    const lines = await published(
+      convert('numeric', 'n > 15'),
+      `ALTER PUBLICATION p DROP TABLE t; ${convert('text', "lower(n) = '10'")}`,
+    );
+    const described = 'R t f *id,*n';
+    expect(lines).toEqual([described, 'U t O(2,20) N(2,20)', described, 'U t O(1,10) N(1,10)']);
+  });
+
+  it('sends the transactions before one that it cannot decode, and says how to skip that', async () => {
+    const { kv, sql, open } = await setUp(
+      `${TABLE} CREATE PUBLICATION p FOR TABLE t WHERE (9 / n > 0)`,
+    );
+    const after = kv.now();
+    await sql('INSERT INTO t VALUES (3, 1)');
+    await sql('INSERT INTO t VALUES (4, 0)');
+    const stream = await open(after, 'pgoutput', PGOUTPUT);
+    const { bytes, messages, resolved } = await stream.next();
+    expect(messages.map(({ start }) => String.fromCharCode(bytes[start]!)).join('')).toBe('BRIC');
+    const hint = expect.stringContaining(formatLsn(lsnOf((resolved + 1) as Timestamp)));
+    await expect(stream.next()).rejects.toMatchObject({ sqlState: '22012', hint });
+    stream.close();
   });
 
   it('sends a rewrite as updates, unless the table has no replica identity', async () => {
