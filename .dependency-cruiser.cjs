@@ -171,7 +171,7 @@ module.exports = {
     only(
       'sim',
       '^src/app/sim/',
-      '^(src/(base/(?!env/node/)|app/(backup/|check/|etcd/(services/|etcd-)|node/|sim/|console/[^/]+$))|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
+      '^(src/(base/(?!env/node/)|app/(backup/|check/|client/publisher/|etcd/(services/|etcd-)|node/|sim/|console/[^/]+$))|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
     ),
     only(
       'import',

@@ -29,7 +29,7 @@ const RUN_COLUMNS =
 /** The columns of the view `quorate_subscriptions`. */
 export const SUBSCRIPTION_COLUMNS: readonly string[] =
   `name:name state:text node:int4 applied_lsn:pg_lsn lag:interval tables:int4 tables_copied:int4 rows_copied:int8
-  error:text error_hint:text error_lsn:pg_lsn`.split(/\s+/);
+  error:text error_hint:text error_lsn:pg_lsn deletes_missing:int8`.split(/\s+/);
 
 /** Columns of pg_stat_statements that are always 0. */
 export const UNTRACKED_COLUMNS: readonly string[] =

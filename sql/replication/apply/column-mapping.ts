@@ -62,7 +62,7 @@ export class ColumnMapping {
   /** Returns the name of the first column that the publisher has left out of `row` as an unchanged TOAST value. */
   unsentColumn(row: PartialRow): string | undefined {
     const missing = this.ordinals.findIndex((ordinal) => row[ordinal] === undefined);
-    return this.relation.columns[missing]?.name;
+    return missing < 0 ? undefined : this.relation.columns[missing]?.name;
   }
 
   /** Formats the row's replica identity as `(id)=(7)`, or all its columns if the table has no replica identity. */

@@ -2,7 +2,7 @@
  * Parses the messages that a publisher sends with `pgoutput`, protocol version 1. The tuples of a change stay encoded,
  * because their decoding depends on the local table at the time when the change is applied.
  */
-import { SqlError } from '../../errors/sql-error.ts';
+import { PublisherError } from '../../../src/base/publishers.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 
 /** A table of the publisher, as its latest Relation message described it. */
@@ -134,8 +134,8 @@ export function timeAt(message: Buffer, at: number): number {
   return Number(message.readBigInt64BE(at)) / 1000 + POSTGRES_EPOCH_UNIX_MS;
 }
 
-export function malformed(problem: string): SqlError {
-  return new SqlError(
+export function malformed(problem: string): PublisherError {
+  return new PublisherError(
     SQLSTATE.PROTOCOL_VIOLATION,
     `invalid message from the publisher: ${problem}`,
   );

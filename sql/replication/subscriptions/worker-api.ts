@@ -19,6 +19,8 @@ export interface SubscriptionRun {
   /** The worker keeps it current. The views and metrics read it. */
   readonly status: WorkerStatus;
   readonly signal: AbortSignal;
+  /** Logs a warning that names the subscription. */
+  readonly warn: (fields: Readonly<Record<string, unknown>>, event: string) => void;
 }
 
 /** What only the running worker knows. Times are Unix milliseconds. */

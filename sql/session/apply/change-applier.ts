@@ -42,6 +42,8 @@ const WINDOW_BYTES = 2 << 20;
 export class ApplyHints {
   windowRows = WINDOW_ROWS.first;
   readonly scanStarts = new Map<number, Key>();
+  /** The table of the latest delete whose row did not exist, for the log. */
+  missingIn = '';
 }
 
 interface Resolved {
@@ -257,6 +259,7 @@ export class ChangeApplier {
     if (stored === undefined) {
       if (assigned !== undefined) throw missingRow();
       this.missingRows++;
+      this.#hints.missingIn = `${target.table.schema}.${target.table.name}`;
       return;
     }
     const read = { key: stored.key, row: writer.rowOf(stored) };

@@ -6,6 +6,7 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
@@ -30,6 +31,9 @@ import { SubscribedTargets } from './subscribed-targets.ts';
 import type { WorkerSession } from './worker-session.ts';
 import { isPermanent, isRepeatable } from './worker-session.ts';
 
+/** Deletes that find no row are logged at most this often. */
+const WARN_AGAIN_MS = 60_000;
+
 /** Ends a stream after a large transaction has failed. It is not in memory, so the publisher must send it again. */
 export class StreamMustRestart extends Error {
   override readonly name = 'StreamMustRestart';
@@ -44,6 +48,7 @@ export class StreamApplier {
   #suspectLsn: bigint | undefined;
   /** The commit record of the large transaction that has last had a serialization conflict. */
   #contendedLsn: bigint | undefined;
+  #warnedMs = -Infinity;
 
   constructor(session: WorkerSession, run: SubscriptionRun, tables: readonly SubscribedTable[]) {
     this.#session = session;
@@ -72,6 +77,8 @@ export class StreamApplier {
           () => position,
           (applied) => {
             const fresh = transactions.filter(({ commitLsn }) => commitLsn >= applied);
+            if (fresh.length < transactions.length)
+              reached('subscription: an ambiguous commit had taken effect');
             return this.#apply(
               fresh.flatMap(({ changes }) => changes),
               attempts > 0,
@@ -102,13 +109,13 @@ export class StreamApplier {
         ),
       );
     } catch (error) {
-      if (isPermanent(error) && error.sqlState !== '08P01')
-        this.#stopIfConfirmed(error, transaction);
+      if (isPermanent(error)) this.#stopIfConfirmed(error, transaction);
       else if (isRepeatable(error) && this.#contendedLsn !== commitLsn)
         this.#contendedLsn = commitLsn;
       else throw error;
       throw new StreamMustRestart();
     }
+    reached('subscription: a large transaction was applied in segments');
     await this.#acknowledge(stream, position());
   }
 
@@ -138,13 +145,23 @@ export class StreamApplier {
     if (position() <= progress.appliedLsn || isBroken('SUB-1')) return;
     const deletesMissing = (progress.deletesMissing ?? 0) + missingRows;
     yield* rows.writeProgress(txn, { ...progress, appliedLsn: position(), deletesMissing });
+    const nowMs = this.#session.ctx.shared.env.clock.monotonicMs();
+    if (missingRows === 0 || nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
+    this.#warnedMs = nowMs;
+    this.#run.warn(
+      { table: this.#hints.missingIn, deletesMissing },
+      'subscription: a row to delete did not exist',
+    );
   }
 
   async #acknowledge(stream: SourceStream, appliedLsn: bigint): Promise<void> {
-    if (isBroken('SUB-1'))
-      await this.#session.transaction(({ txn }) =>
-        this.#run.rows.writeProgress(txn, { appliedLsn }),
-      );
+    if (isBroken('SUB-1')) {
+      const { rows, token } = this.#run;
+      await this.#session.transaction(function* ({ txn }) {
+        const progress = yield* rows.readAsWorker(txn, token);
+        yield* rows.writeProgress(txn, { ...progress, appliedLsn });
+      });
+    }
     stream.acknowledge(appliedLsn);
   }
 

@@ -19,13 +19,14 @@ import type { SubscribedTable } from '../../replication/subscriptions/subscripti
 import type { SubscriptionRun } from '../../replication/subscriptions/worker-api.ts';
 import { SubscriptionStopped } from '../../replication/subscriptions/worker-api.ts';
 import type { SharedState } from '../node/shared-state.ts';
+import { pause } from '../subscriptions/pause.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { StreamApplier, StreamMustRestart } from './stream-applier.ts';
 import { TableCopier } from './table-copier.ts';
 import { WorkerSession } from './worker-session.ts';
 
 /** The publisher locks every table of a snapshot, and by default has room for about 6,400 locks. */
-export const SNAPSHOT_TABLES_MAX = 1000;
+const SNAPSHOT_TABLES_MAX = 1000;
 /** The publisher needs a moment to notice that the slot's previous connection has closed. */
 const SLOT_IN_USE = { attempts: 20, waitMs: 100 };
 
@@ -166,7 +167,6 @@ class Worker {
     if (subscription.origin === 'none' && connection.version >= 16) options.push("origin 'none'");
     const slot = quoted(must(subscription.slotName));
     const command = `START_REPLICATION SLOT ${slot} LOGICAL ${formatLsn(start)} (${options.join(', ')})`;
-    const { scheduler } = this.#session.ctx.shared.env;
     for (let attempt = 1; ; attempt++) {
       try {
         return await connection.startReplication(command);
@@ -174,10 +174,7 @@ class Worker {
         const isInUse = error instanceof PublisherError && error.code === SQLSTATE.OBJECT_IN_USE;
         if (!isInUse || attempt >= SLOT_IN_USE.attempts) throw error;
       }
-      await untilAborted(
-        new Promise<void>((resolve) => scheduler.after(SLOT_IN_USE.waitMs, resolve)),
-        signal,
-      );
+      await pause(this.#session.ctx.shared.env, SLOT_IN_USE.waitMs, signal);
     }
   }
 

@@ -6,6 +6,8 @@ import { must } from '../../../src/base/assert.ts';
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { PublisherError } from '../../../src/base/publishers.ts';
+import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { spanContains } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -13,6 +15,7 @@ import { wait } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import type { SqlState } from '../../errors/sqlstate.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { copyFrom } from '../../exec/copy/copy-from.ts';
 import { resolveCopyOptions } from '../../exec/copy/copy-options.ts';
@@ -23,6 +26,7 @@ import type { CopyOptions } from '../../parser/ast/ast-statement.ts';
 import { ordinalsByName } from '../../replication/apply/column-mapping.ts';
 import type { CopyJournal } from '../../replication/apply/copy-journal.ts';
 import { JournalEntry } from '../../replication/apply/copy-journal.ts';
+import { malformed } from '../../replication/apply/source-messages.ts';
 import type { SourceSnapshot } from '../../replication/apply/source-snapshot.ts';
 import type { SubscriptionRun } from '../../replication/subscriptions/worker-api.ts';
 import { SubscriptionStopped } from '../../replication/subscriptions/worker-api.ts';
@@ -79,6 +83,7 @@ export class TableCopier {
   async undo(): Promise<void> {
     try {
       while (await this.#session.transaction((block) => this.#undoBatch(block)));
+      reached('subscription: an interrupted copy was undone');
     } catch (error) {
       throw this.#stopping(error);
     }
@@ -94,21 +99,15 @@ export class TableCopier {
       );
       let batch: Batch = { number: 0, rowsBefore: 0, pieces: [], rows: 0, bytes: 0 };
       for await (const piece of snapshot.rows(published, columns)) {
-        if (batch.bytes >= bulkSizes.copyBatchBytes || batch.rows >= bulkSizes.copyBatchRows) {
-          await this.#commit(batch, columns, undefined);
-          batch = {
-            number: batch.number + 1,
-            rowsBefore: batch.rowsBefore + batch.rows,
-            pieces: [],
-            rows: 0,
-            bytes: 0,
-          };
+        for (let rest = piece; rest.length > 0;) {
+          if (isFull(batch)) {
+            await this.#commit(batch, columns, undefined);
+            const rowsBefore = batch.rowsBefore + batch.rows;
+            batch = { number: batch.number + 1, rowsBefore, pieces: [], rows: 0, bytes: 0 };
+          }
+          rest = fill(batch, rest);
+          status.rowsCopying = batch.rows;
         }
-        batch.pieces.push(piece);
-        batch.bytes += piece.length;
-        for (let at = piece.indexOf(NEWLINE); at >= 0; at = piece.indexOf(NEWLINE, at + 1))
-          batch.rows++;
-        status.rowsCopying = batch.rows;
       }
       await this.#commit(batch, columns, snapshot.lsn);
     } catch (error) {
@@ -255,12 +254,33 @@ export class TableCopier {
     });
   }
 
-  #stopping(error: unknown): unknown {
+  #stopping(thrown: unknown): unknown {
+    // The publisher would fail at the same row again, for example at one that is not valid in its encoding.
+    const isBadRow = thrown instanceof PublisherError && thrown.code.startsWith('22');
+    const error = isBadRow ? new SqlError(thrown.code as SqlState, thrown.message) : thrown;
     if (!isPermanent(error)) return error;
     const { schema, name } = this.#table;
     const message = `could not copy table "${schema}.${name}": ${error.message}`;
     return new SubscriptionStopped(error.with({ message, schema, table: name }));
   }
+}
+
+function isFull({ bytes, rows }: Batch): boolean {
+  return bytes >= bulkSizes.copyBatchBytes || rows >= bulkSizes.copyBatchRows;
+}
+
+/** Adds rows of `piece` to the batch until that is full, and returns the others. */
+function fill(batch: Batch, piece: Buffer): Buffer {
+  let end = 0;
+  while (end < piece.length && !isFull(batch)) {
+    const start = end;
+    end = piece.indexOf(NEWLINE, start) + 1;
+    if (end === 0) throw malformed('a row of COPY does not end');
+    batch.rows++;
+    batch.bytes += end - start;
+  }
+  batch.pieces.push(piece.subarray(0, end));
+  return piece.subarray(end);
 }
 
 function streamOf(pieces: readonly Buffer[]): AsyncIterable<Buffer> {

@@ -74,11 +74,16 @@ export class SubscriptionRunner {
     const subscription = this.#subscription;
     const { signal } = this.#abort;
     const rows = new SubscriptionRows(subscription.oid);
+    const warn = (fields: object, event: string): void =>
+      this.#ports.log.warn(
+        { subscription: subscription.name, database: subscription.database, ...fields },
+        event,
+      );
     let token = firstToken;
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       const status = this.#status;
       const startMs = clock.monotonicMs();
-      const thrown = await worker({ subscription, rows, token, status, signal }).then(
+      const thrown = await worker({ subscription, rows, token, status, signal, warn }).then(
         () => new Error('the worker has ended'),
         (error: unknown) => error,
       );

@@ -65,7 +65,7 @@ export function* subscriptionStateRows(ctx: ViewContext): Steps<SystemRow[]> {
       const reports = node === undefined || stop ? undefined : answers[nodes.indexOf(node)];
       const report = reports?.find((each) => each.oid === oid);
       const rows = new SubscriptionRows(oid);
-      const { appliedLsn } = yield* rows.progress(txn);
+      const { appliedLsn, deletesMissing = 0 } = yield* rows.progress(txn);
       const counts = yield* rows.errorCounts(txn);
       const isHere = database === describedDatabase(schema.roles);
       const tables = isHere ? yield* existingTables(txn, oid, schema) : undefined;
@@ -77,6 +77,7 @@ export function* subscriptionStateRows(ctx: ViewContext): Steps<SystemRow[]> {
         state: stop ? 'stopped' : isEnabled ? runningState(report, tables) : 'disabled',
         node: report && node,
         applied_lsn: lsnDatum(appliedLsn),
+        deletes_missing: BigInt(deletesMissing),
         apply_error_count: BigInt(counts.apply),
         sync_error_count: BigInt(counts.sync),
         ...(report && reportColumns(report)),

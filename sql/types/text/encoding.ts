@@ -3,6 +3,7 @@
  * incoming text is validated here. An invalid byte sequence or a NUL character fails with 22021. A character that the
  * target encoding lacks fails with 22P05.
  */
+import { utf8Text } from '../../../src/base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 
@@ -113,7 +114,7 @@ export function textEncoding(name: string): TextEncoding | undefined {
 }
 
 export function decodeUtf8(bytes: Buffer, start = 0, end = bytes.length, limit = end): string {
-  const text = bytes.utf8Slice(start, end);
+  const text = utf8Text(bytes, start, end);
   if (!text.includes(REPLACEMENT) && !text.includes('\0')) return text;
   const invalid = firstInvalid(bytes.subarray(start, limit), text);
   if (invalid === undefined) return text;

@@ -73,6 +73,7 @@ export class SimClient {
     cluster: EmbeddedCluster,
     nodeId: number,
     also: readonly string[] = [],
+    database = 'quorate',
   ): Promise<SimClient> {
     const { sessions, process } = cluster.at(nodeId);
     if (sessions === undefined || process === undefined) {
@@ -84,7 +85,7 @@ export class SimClient {
         sessions
           .open({
             user: 'quorate',
-            database: 'quorate',
+            database,
             parameters: new Map(),
             processId: 1,
             onFatal: () => fatal.report?.(),

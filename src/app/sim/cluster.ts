@@ -21,6 +21,8 @@ import { EngineError } from '../../../storage/engine/engine.ts';
 import { LogCorruption } from '../../../storage/raftlog/recovery.ts';
 import type { StatementWatcher } from './client.ts';
 import { CrashEngine } from './crash-engine.ts';
+import { PublisherClient } from '../client/publisher/publisher-client.ts';
+import { SimDialers } from './dialer.ts';
 import { SimDisk } from './disk.ts';
 import { MemoryScratch } from './memory-scratch.ts';
 import { MemoryStores } from './memory-stores.ts';
@@ -95,6 +97,7 @@ export interface ClusterOptions {
 export class EmbeddedCluster {
   readonly world: SimWorld;
   readonly net: SimSwitch;
+  readonly dialers: SimDialers;
   readonly stores: MemoryStores;
   readonly machines: Machine[];
   readonly fatal: unknown[] = [];
@@ -114,6 +117,7 @@ export class EmbeddedCluster {
   constructor(world: SimWorld, options: ClusterOptions) {
     this.world = world;
     this.net = new SimSwitch(world);
+    this.dialers = new SimDialers(world);
     this.stores = options.stores ?? new MemoryStores();
     this.#options = options;
     this.machines = Array.from({ length: options.size }, (_, i) => this.#newMachine(i + 1));
@@ -247,7 +251,10 @@ export class EmbeddedCluster {
       network: guarded(this.net.network(machine.id), process),
       sockets: {
         ownNetworks: () => [],
-        listen: () => Promise.resolve({ port: 1, close: () => Promise.resolve() }),
+        listen: (_address, accept) => {
+          this.dialers.listen(id, process, accept);
+          return Promise.resolve({ port: 1, close: () => Promise.resolve() });
+        },
       },
       disk: machine.disk,
       engine: new TimedEngine(machine.engine, storageTime),
@@ -259,6 +266,10 @@ export class EmbeddedCluster {
         machine.sessions = new SqlSessionFactory(kv, process.env, {
           planner: new Planner(),
           backups,
+          publishers: new PublisherClient({
+            dialer: this.dialers.dialerOf(process),
+            scheduler: process.env.scheduler,
+          }),
           ...scratch,
         });
         return machine.sessions;

@@ -132,6 +132,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['coord', 0],
   ['etcd', 0],
   ['slots', 0],
+  ['subscription', 0],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;
@@ -221,6 +222,7 @@ class Simulation {
     const feeds = drawFeeds(options, this.#bulk !== undefined);
     const backups = drawBackups(options, this.#bulk !== undefined);
     this.#sizes = { ...this.#bulk?.sizes, ...feeds?.sizes, ...drawRowLocks(options) };
+    for (const { sizes } of workloads) Object.assign(this.#sizes, sizes);
     this.#horizonMs = kinds.includes('short outcome horizon')
       ? pick(ownRandom, SHORT_HORIZONS_MS)
       : undefined;
@@ -351,6 +353,8 @@ class Simulation {
     this.#isOver = true;
     this.#feeds?.calm();
     await this.#world.settle(all, DRAIN_MS);
+    for (const workload of this.#workloads)
+      if (workload.finish !== undefined) await this.#world.settle(this.#audit(workload, 'finish'));
     // Stop the placement controller, so that replicas do not move while they are compared.
     for (const { node } of this.#cluster.alive()) node?.placement.stop();
     await this.#injector.flips?.readDamaged();
@@ -364,7 +368,8 @@ class Simulation {
       await this.#backups.checkLeftovers();
       await this.#drain();
     }
-    for (const workload of this.#workloads) await this.#world.settle(this.#audit(workload));
+    for (const workload of this.#workloads)
+      await this.#world.settle(this.#audit(workload, 'check'));
     await this.#checker.compareVersions(this.#world);
     await this.#checker.checkNoOrphanedRows(this.#world);
     await this.#checker.checkNoOrphanedParts(this.#world);
@@ -447,11 +452,11 @@ class Simulation {
     }
   }
 
-  async #audit(workload: Workload): Promise<void> {
-    for (let tries = 1; workload.check !== undefined; tries++) {
+  async #audit(workload: Workload, phase: 'finish' | 'check'): Promise<void> {
+    for (let tries = 1; workload[phase] !== undefined; tries++) {
       const client = await this.#connect(this.#cluster.alive()[0]?.id);
       try {
-        await workload.check(client, this.#context());
+        await workload[phase](client, this.#context());
         return;
       } catch (error) {
         // Retry expected errors: this check may be the first read to discover corrupted data on a node.

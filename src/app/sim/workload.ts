@@ -3,6 +3,7 @@
  * workloads are in `workloads/`. A custom workload is a module whose default export is a `Workload`. A workload must
  * take all randomness from its context, or the run cannot be reproduced from its seed.
  */
+import type { BulkSizes } from '../../base/bulk-sizes.ts';
 import type { Random } from '../../base/env/env.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { SimClient } from './client.ts';
@@ -31,6 +32,8 @@ export interface Workload {
   readonly clients: number;
   /** Whether the run shrinks size thresholds so that a few dozen rows take the bulk code paths (see small-bulk.ts). */
   readonly isBulk?: boolean;
+  /** Overrides single thresholds, which is much cheaper than `isBulk`. */
+  readonly sizes?: Partial<BulkSizes>;
   /** Whether the run must record its commits in `WorkloadContext.commits`. */
   readonly usesCommits?: boolean;
   /** Runs once, before any fault is injected. */
@@ -39,6 +42,8 @@ export interface Workload {
   step(client: SimClient, context: WorkloadContext): Promise<void>;
   /** Returns statements that split the workload's tables further. The `split` fault picks one at random. */
   splits?(random: Random): readonly string[];
+  /** Lets background work catch up and ends it, so that the cluster can settle. Runs once the clients have stopped. */
+  finish?(client: SimClient, context: WorkloadContext): Promise<void>;
   /** Verifies the final state, after the cluster has healed and all clients have stopped. */
   check?(client: SimClient, context: WorkloadContext): Promise<void>;
 }

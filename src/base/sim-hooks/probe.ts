@@ -100,6 +100,9 @@ export const PROBES = [
   'snapshot: installed',
   'snapshot: older than a tombstone',
   'snapshot: refused until a checkpoint records a split or merge',
+  'subscription: a large transaction was applied in segments',
+  'subscription: an interrupted copy was undone',
+  'subscription: an ambiguous commit had taken effect',
   'transport: frames from two incarnations of a peer were interleaved',
   'vote: an abort was recorded for an unprepared attempt',
 ] as const;

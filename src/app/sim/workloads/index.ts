@@ -21,6 +21,7 @@ import { skew } from './skew.ts';
 import { pipelining } from './pipelining.ts';
 import { deferredUpdates } from './deferred-updates.ts';
 import { slots } from './slots.ts';
+import { subscription } from './subscription.ts';
 import { tableChanges } from './table-changes.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
@@ -48,4 +49,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   coord,
   etcd,
   slots,
+  subscription,
 };
