@@ -9,6 +9,7 @@ import { wantsProgram } from '../support/real-postgres.ts';
 import { testColumnTypes } from './replication/column-types.ts';
 import { testConsumers } from './replication/consumers.ts';
 import { testCrashes } from './replication/crashes.ts';
+import { testMigration } from './replication/migration.ts';
 import { testPluginOutput } from './replication/plugin-output.ts';
 import { testPublishedTables } from './replication/published-tables.ts';
 import { testRowChanges } from './replication/row-changes.ts';
@@ -31,6 +32,7 @@ describe.runIf(versions.includes('15'))('logical replication', () => {
   // These tests run at the same time. They must take `onTestFinished` from their context.
   describe.concurrent('while all servers run', () => {
     testConsumers(shared, versions);
+    testMigration(shared, versions);
     testPluginOutput(shared);
     testColumnTypes(shared, versions);
     testRowChanges(shared, versions);

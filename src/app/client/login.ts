@@ -1,6 +1,6 @@
 /**
- * The client's side of a connection's startup: the socket, TLS and authentication. A password is used only in SCRAM,
- * which does not reveal it to the server.
+ * The client's side of a connection's startup: the socket, TLS and authentication. By default a password is used only
+ * in SCRAM, which does not reveal it to the server.
  */
 import net from 'node:net';
 import { serialize } from 'pg-protocol';
@@ -19,6 +19,8 @@ export interface ConnectOptions {
   readonly user: string;
   readonly database: string;
   readonly password?: string | undefined;
+  /** Also answers the methods `password` and `md5`, which only PostgreSQL asks for. */
+  readonly allowsWeakMethods?: boolean;
   /** If omitted, the connection is not encrypted. */
   readonly tls?: TlsOptions | undefined;
   /** Time limit for connecting and logging in. */
@@ -110,7 +112,11 @@ function authenticate(
   options: ConnectOptions,
   password: string | undefined,
 ): Promise<OpenSession> {
-  const authenticator = new Authenticator({ user: options.user, password });
+  const authenticator = new Authenticator({
+    user: options.user,
+    password,
+    allowsWeakMethods: options.allowsWeakMethods === true,
+  });
   const parameters = new Map<string, string>();
   const session = { socket, options, parameters, processId: 0, secretKey: 0 };
   const parser = new Parser();

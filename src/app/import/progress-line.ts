@@ -3,6 +3,8 @@
  * get a new line every ten seconds.
  */
 
+import { printable } from './printable.ts';
+
 const DRAW_MS = 100;
 const PRINT_MS = 10_000;
 const BAR_WIDTH = 24;
@@ -10,6 +12,7 @@ const MIB = 1 << 20;
 
 interface Output {
   readonly isTTY?: boolean;
+  readonly columns?: number;
   write(text: string): unknown;
 }
 
@@ -46,6 +49,11 @@ export class ProgressLine {
     const filled = '#'.repeat(Math.round((percent * BAR_WIDTH) / 100));
     const bar = this.#output.isTTY === true ? `[${filled.padEnd(BAR_WIDTH, '-')}] ` : '';
     this.#draw(`${what}: ${bar}${done} of about ${total} MiB (${percent} %)`);
+  }
+
+  /** Like `show`, with any text. On a terminal it is cut to one line. */
+  showText(text: string): void {
+    if (this.#isDue()) this.#draw(printable(text).slice(0, (this.#output.columns ?? Infinity) - 1));
   }
 
   #isDue(): boolean {

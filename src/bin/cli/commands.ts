@@ -4,6 +4,7 @@ import { BENCH } from './bench-commands.ts';
 import { DOCTOR, IMPORT, SQL, STATUS } from './client-commands.ts';
 import { ACCEPT_LOSS, CERT, DRAIN, INIT, NODE, REBUILD, RECOVER } from './cluster-commands.ts';
 import type { CommandDefinition } from './definition.ts';
+import { MIGRATE } from './migrate-commands.ts';
 import { DEMO, START } from './server-commands.ts';
 import { CHECK, SIM } from './testing-commands.ts';
 
@@ -30,6 +31,7 @@ export const QUORATE: CommandDefinition = {
     STATUS,
     DOCTOR,
     IMPORT,
+    MIGRATE,
     BACKUP,
     RESTORE,
     INIT,

@@ -12,7 +12,10 @@ export class Interruption {
   exitCode: number | undefined;
   readonly #onSignal: (signal: NodeJS.Signals) => void;
 
-  constructor(client: WireClient, report: (text: string, exitCode: number) => void) {
+  constructor(
+    client: Pick<WireClient, 'cancel' | 'destroy'>,
+    report: (text: string, exitCode: number) => void,
+  ) {
     this.#onSignal = (signal) => {
       if (this.exitCode !== undefined) return;
       setTimeout(() => this.close(), REPEATED_SIGNAL_MS).unref();

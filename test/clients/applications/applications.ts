@@ -38,7 +38,7 @@ export async function driveApplication(
 }
 
 /** Prints every `40001`, including those of background jobs and those that the application handled. */
-async function printConflicts(url: string): Promise<void> {
+export async function printConflicts(url: string): Promise<void> {
   const [view] = await query(url, "SELECT to_regclass('pg_stat_conflicts') AS name");
   if (view?.name === null) return;
   const rows = await query(

@@ -179,7 +179,7 @@ export function jsonApi(base: string, headers: Readonly<Record<string, string>> 
 }
 
 /** Masks ids, so that failures with the same cause are counted together. */
-function reasonOf(error: unknown): string {
+export function reasonOf(error: unknown): string {
   return String(error instanceof Error ? error.message : error)
     .replaceAll(/[\da-f-]{36}|(?<!HTTP )\b\d+\b/gu, 'N')
     .replaceAll(/\s+/gu, ' ')

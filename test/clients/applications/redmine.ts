@@ -20,7 +20,7 @@ interface Issue {
 }
 
 async function drive(harness: Harness): Promise<void> {
-  const api = await start(harness);
+  const api = await startRedmine(harness, harness.url);
   const createProject = (name: string): Promise<{ project: { id: number } }> =>
     api('POST', 'projects.json', { project: { name, identifier: name } });
   const main = await createProject('main');
@@ -75,11 +75,11 @@ function copyRedmine(root: string): void {
   fs.writeFileSync(path.join(config, 'database.yml'), database);
 }
 
-async function start(harness: Harness): Promise<Api> {
+export async function startRedmine(harness: Harness, databaseUrl: string): Promise<Api> {
   const cwd = path.join(harness.dir, 'redmine');
   copyRedmine(cwd);
   const env = {
-    DATABASE_URL: harness.url,
+    DATABASE_URL: databaseUrl,
     RAILS_ENV: 'production',
     RAILS_LOG_TO_STDOUT: 'true',
   };

@@ -8,6 +8,8 @@
  *
  * `--url` runs the applications against another server, which shows whether a failure is the fault of the application
  * or of Quorate.
+ *
+ * `--migration` only moves Redmine from PostgreSQL to Quorate and back, with `--count` writes around each move.
  */
 import { spawn } from 'node:child_process';
 import process from 'node:process';
@@ -17,6 +19,8 @@ import { ProcessCluster } from '../../support/process-cluster.ts';
 import { APPLICATIONS, driveApplication, startBalancer } from '../applications/applications.ts';
 import type { Application } from '../applications/harness.ts';
 import { CLIENT_COUNT } from '../applications/harness.ts';
+import { migrateRedmine } from '../applications/redmine-migration.ts';
+import { redmine } from '../applications/redmine.ts';
 import type { Client } from './clients.ts';
 import { CLIENTS, NODE_CLIENTS } from './clients.ts';
 import type { Requirements } from './packages.ts';
@@ -30,6 +34,7 @@ const { values: options, positionals: names } = parseArgs({
     all: { type: 'boolean' },
     applications: { type: 'boolean' },
     count: { type: 'string', default: '100' },
+    migration: { type: 'boolean' },
     only: { type: 'string', default: '' },
     url: { type: 'string' },
   },
@@ -96,6 +101,14 @@ async function runClients(clients: readonly Client[], url: string): Promise<Resu
 const count = Number(options.count);
 if (!Number.isInteger(count) || count < CLIENT_COUNT)
   throw new Error(`--count must be an integer of at least ${CLIENT_COUNT}`);
+if (options.migration === true) {
+  const needs = { ...redmine, packages: [...redmine.packages, 'pgbouncer', 'postgresql-15'] };
+  const absent = (await installPackages([needs])).get(needs);
+  if (absent !== undefined) throw new Error(`Debian's ${absent.join(', ')} must be installed`);
+  const isPassed = await migrateRedmine(count);
+  print(`migration: ${isPassed ? 'passes' : 'fails'}`);
+  process.exit(isPassed ? 0 : 1);
+}
 const chosen = choose();
 const missing = await installPackages([
   ...chosen.clients,

@@ -55,6 +55,18 @@ describe('command lines of earlier releases', () => {
     ['sql -c "--note that"', 'sql', { command: ['--note that'] }],
     ['import --text a f.csv --text b --dry-run', 'import', { text: ['a', 'b'] }, ['f.csv']],
     ['import --separator - -- -f.csv', 'import', { separator: '-' }, ['-f.csv']],
+    [
+      'migrate host=old --check -d shop',
+      'migrate start',
+      { check: true, dbname: 'shop' },
+      ['host=old'],
+    ],
+    [
+      'migrate back host=old --timeout 5',
+      'migrate back',
+      { timeout: 5, checksums: 'after' },
+      ['host=old'],
+    ],
     ['status --why --http a:1 --why', 'status', { why: true, http: 'a:1' }],
     ['doctor --user u --ca f', 'doctor', { user: 'u', ca: 'f' }],
     ['check -f.jsonl', 'check', {}, ['-f.jsonl']],

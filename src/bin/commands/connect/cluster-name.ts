@@ -128,7 +128,7 @@ function psqlParameters(flags: ClusterFlags, operands: readonly string[]): Conne
   return { ...own, ...parametersFrom({ dbname: database }, () => origin) };
 }
 
-function parametersIn(text: string, origin: string): ConnectionParameters {
+export function parametersIn(text: string, origin: string): ConnectionParameters {
   try {
     const { values, ignored } = parseConnectionString(text);
     if (ignored.length > 0)

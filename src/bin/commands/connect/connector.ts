@@ -15,6 +15,8 @@ import type { Failure } from './connect-error.ts';
 import { ConnectError, codeOf, formatAddress, isAboutLogin } from './connect-error.ts';
 import { promptForPassword } from './password-prompt.ts';
 
+type LoginExtras = Pick<ConnectOptions, 'settings' | 'allowsWeakMethods'>;
+
 export class Connector {
   #name: ClusterName;
   #mayPrompt: boolean;
@@ -44,10 +46,14 @@ export class Connector {
   }
 
   /** As in libpq, a rejected login ends the search, and any other failure leads to the next address. */
-  async open(addresses: readonly Address[] = this.addresses): Promise<OpenSession> {
+  async open(
+    addresses: readonly Address[] = this.addresses,
+    extras: LoginExtras = {},
+  ): Promise<OpenSession> {
     const failures: Failure[] = [];
     for (const address of addresses) {
-      const options = this.optionsFor(address);
+      const named = this.optionsFor(address);
+      const options = { ...named, ...extras, settings: { ...named.settings, ...extras.settings } };
       const outcome = await this.#try(options);
       const { fallback } = this.#name;
       if (fallback !== undefined && (await isOtherProduct(outcome))) {
@@ -57,14 +63,15 @@ export class Connector {
         warn(
           `${from} is not a Quorate node: using ${this.addresses.map(formatAddress).join()} instead`,
         );
-        return this.open();
+        return this.open(this.addresses, extras);
       }
       if ('socket' in outcome) return outcome;
       if (codeOf(outcome.error) === 'no_password' && this.#mayPrompt) {
         this.#mayPrompt = false;
         const label = `Password for user ${options.user} at ${formatAddress(address)}: `;
         this.#typedPassword = await promptForPassword(label);
-        if (this.#typedPassword !== undefined) return this.open(addresses.slice(failures.length));
+        if (this.#typedPassword !== undefined)
+          return this.open(addresses.slice(failures.length), extras);
       }
       failures.push(outcome);
       if (isAboutLogin(outcome.error)) break;

@@ -1,0 +1,279 @@
+/**
+ * Moves the application's writes from one database to the other, in either direction.
+ *
+ * At most one of the two is open to the application at any time. The old primary becomes read-only first. The record
+ * changes its primary only when the new one has every transaction and sequence value, and the slot for the way back
+ * exists. Before that update a failure is undone, and after it a later run completes the cut-over. Nothing in the write
+ * pause reads the rows of a table, unless the user asks for that.
+ */
+import { formatFindings, hasProblem } from './check/findings.ts';
+import { checkPublishing } from './check/table-checks.ts';
+import { compareTables, describeComparison } from './compare/compare-tables.ts';
+import { withSessions } from './compare/snapshots.ts';
+import { verify } from './compare/verify.ts';
+import { runHook } from './hooks.ts';
+import { Link } from './link.ts';
+import { refreshMaterializedViews } from './materialized-views.ts';
+import type { Migration } from './migration.ts';
+import type { MigrationRecord } from './record.ts';
+import { saveRecord } from './record.ts';
+import { listTables } from './relations.ts';
+import {
+  requireSameTables,
+  requireUnchangedSchema,
+  saveFingerprint,
+  takeFingerprint,
+} from './schema/fingerprint.ts';
+import type { ServerName } from './server.ts';
+import { MigrationError, StatementError } from './server.ts';
+import { awaitCopy } from './start.ts';
+import { commandToReach, describePhase } from './status.ts';
+import { allowWrites, checkWriteFence } from './write-fence.ts';
+import type { PauseOptions } from './write-pause.ts';
+import { WritePause } from './write-pause.ts';
+
+export interface CutOverOptions extends PauseOptions {
+  readonly to: ServerName;
+  readonly isUndo: boolean;
+  readonly onSwitch: string | undefined;
+  readonly onAbort: string | undefined;
+}
+
+/** The pause begins once catching up has taken no more than this share of the timeout. */
+const CAUGHT_UP_SHARE = 1 / 4;
+const CATCH_UP_ROUNDS_MAX = 10;
+
+export async function cutOver(
+  migration: Migration,
+  found: MigrationRecord,
+  options: CutOverOptions,
+): Promise<void> {
+  const { to } = options;
+  let record = found;
+  if (record.phase === 'switching' && record.primary !== to) {
+    record = await undo(migration, record, options);
+    migration.print(`Undid an interrupted cut-over. ${describePhase(record)}`);
+    if (options.isUndo) return;
+  } else if (options.isUndo) {
+    throw new MigrationError(`there is no cut-over to undo. ${describePhase(record)}`);
+  }
+  if (record.primary === to && record.phase !== 'copying' && record.phase !== 'switching') {
+    if (record.phase !== 'switched') {
+      migration.print(`Nothing to do. ${describePhase(record)}`);
+      return;
+    }
+    const failure = await announce(migration, record, options);
+    await complete(migration, record);
+    migration.print('The interrupted cut-over is complete. Its checksums were not compared.');
+    if (failure !== undefined) throw failure;
+    return;
+  }
+  if (record.phase !== 'replicating') {
+    throw new MigrationError(`${to} is not up to date. ${describePhase(record)}`);
+  }
+  await switchOver(migration, record, options);
+}
+
+async function switchOver(
+  migration: Migration,
+  found: MigrationRecord,
+  options: CutOverOptions,
+): Promise<void> {
+  const { quorate, postgres } = migration;
+  const record = await checkReadiness(migration, found, options);
+  const link = new Link(migration, record);
+  const tables = await listTables(postgres, record.excluded);
+  const pause = await WritePause.prepare(migration, link, options);
+
+  await withSessions(migration, async (snapshots) => {
+    const compare = async (): Promise<boolean> => {
+      const comparison = await compareTables(migration, snapshots, tables);
+      migration.print(describeComparison(comparison));
+      return comparison.mismatches.length === 0;
+    };
+    await prepare(migration, link, options);
+    await saveRecord(quorate, { ...record, phase: 'switching' });
+    try {
+      await pause.stopWrites(snapshots);
+      if (options.checksums === 'during' && !(await compare())) {
+        throw new MigrationError('the checksums differ.');
+      }
+      migration.signal.throwIfAborted();
+    } catch (error) {
+      throw await undoAfter(error, migration, record, options);
+    }
+    const switched = await decide(migration, record, options);
+    let failure = await announce(migration, switched, options);
+    migration.print(`The write pause took ${pause.elapsed}.`);
+    try {
+      await complete(migration, switched);
+      if (switched.replicatesBack)
+        failure = (await awaitFollower(migration, link.reverse)) ?? failure;
+      if (options.checksums === 'after' && !(await compare())) {
+        throw new MigrationError('the checksums at the moment of the cut-over differ.');
+      }
+    } catch (error) {
+      throw explained(
+        error,
+        `The cut-over has taken place, and the application belongs on ${options.to}. See "quorate migrate status".`,
+      );
+    }
+    if (failure !== undefined) throw failure;
+  });
+}
+
+/** Everything that can fail or take long happens before the pause. */
+async function checkReadiness(
+  migration: Migration,
+  found: MigrationRecord,
+  { checksums, replicatesBack }: CutOverOptions,
+): Promise<MigrationRecord> {
+  const link = new Link(migration, found);
+  const { publisher, subscriber } = link;
+  await link.reverse.remove();
+  await requireUnchangedSchema(migration, publisher);
+  const findings = await checkWriteFence(publisher);
+  if (replicatesBack) {
+    await requireSameTables(migration, found.excluded);
+    findings.push(...(await checkPublishing(subscriber, found.excluded)));
+  }
+  if (hasProblem(findings)) {
+    throw new MigrationError(`the cut-over has not begun.\n${formatFindings(findings)}`);
+  }
+  await link.resume();
+  await awaitCopy(migration, link);
+  const mustVerify = !found.isVerified && checksums === 'after' && found.primary === 'PostgreSQL';
+  const record = mustVerify ? await verify(migration, found) : found;
+  await link.catchUp(migration.signal);
+  await refreshMaterializedViews(migration, publisher, subscriber);
+  await saveFingerprint(migration.quorate, subscriber.name, await takeFingerprint(subscriber));
+  return record;
+}
+
+/** Sets up the way back except for its slot, and waits until the lag is small. */
+async function prepare(migration: Migration, link: Link, options: CutOverOptions): Promise<void> {
+  try {
+    if (options.replicatesBack) {
+      await link.reverse.publish();
+      await link.reverse.subscribeWithoutSlot().catch((error: unknown) => {
+        if (!(error instanceof StatementError) || !error.code.startsWith('08')) throw error;
+        const flag = options.to === 'Quorate' ? '--cluster-from-source' : '--source-from-nodes';
+        throw explained(
+          error,
+          `If ${link.publisher.name} needs another address or login, give it with ${flag}.`,
+        );
+      });
+    }
+    for (let round = 1; ; round++) {
+      const startMs = performance.now();
+      await link.catchUp(migration.signal);
+      if (performance.now() - startMs <= options.timeoutMs * CAUGHT_UP_SHARE) return;
+      if (round < CATCH_UP_ROUNDS_MAX) continue;
+      throw new MigrationError(
+        `${options.to} stays too far behind for a short pause. Reduce the writes, or raise --timeout.`,
+      );
+    }
+  } catch (error) {
+    await link.reverse.remove();
+    throw explained(error, 'The cut-over has not begun.');
+  }
+}
+
+async function decide(
+  migration: Migration,
+  record: MigrationRecord,
+  { to, replicatesBack }: CutOverOptions,
+): Promise<MigrationRecord> {
+  const switched = { ...record, phase: 'switched', primary: to, replicatesBack } as const;
+  try {
+    return await saveRecord(migration.quorate, switched);
+  } catch (error) {
+    // The update may have committed, so the old primary cannot be opened again without reading the record.
+    throw explained(
+      error,
+      `It is unknown whether the cut-over was recorded, and ${record.primary} stays read-only. ` +
+        `Keep the application paused, and run ${commandToReach(to)} again.`,
+    );
+  }
+}
+
+/** Opens the new primary to the application. Returns an error of `--on-switch`, so that the later steps still run. */
+async function announce(
+  migration: Migration,
+  record: MigrationRecord,
+  { to, onSwitch }: CutOverOptions,
+): Promise<Error | undefined> {
+  await allowWrites(new Link(migration, record).publisher).catch((error: unknown) => {
+    throw explained(error, `${to} may still be read-only. ${describePhase(record)}`);
+  });
+  migration.print(`Point the application at ${to} now.`);
+  return runHook('--on-switch', onSwitch).then(
+    () => undefined,
+    (error: unknown) =>
+      explained(error, `The cut-over has taken place. Point the application at ${to} yourself.`),
+  );
+}
+
+/** Returns the error if the way back does not work, so that the checksums are still compared. */
+async function awaitFollower(migration: Migration, link: Link): Promise<Error | undefined> {
+  const [primary, follower] = [link.publisher.name, link.subscriber.name];
+  try {
+    await link.catchUp(migration.signal);
+  } catch (error) {
+    return explained(
+      error,
+      `The application belongs on ${primary}, but ${follower} does not follow it yet.`,
+    );
+  }
+  migration.print(`${follower} now follows ${primary}.`);
+  return undefined;
+}
+
+async function complete(migration: Migration, record: MigrationRecord): Promise<void> {
+  const link = new Link(migration, record);
+  await link.reverse.remove();
+  if (record.replicatesBack) await link.resume();
+  const phase = record.replicatesBack ? 'replicating' : 'detached';
+  await saveRecord(migration.quorate, { ...record, phase, isVerified: false });
+}
+
+/** Returns to the state before a cut-over that is not decided. The application continues first. */
+async function undo(
+  migration: Migration,
+  record: MigrationRecord,
+  { onAbort }: Pick<CutOverOptions, 'onAbort'>,
+): Promise<MigrationRecord> {
+  const link = new Link(migration, record);
+  await allowWrites(link.publisher);
+  migration.print(`${record.primary} is writable.`);
+  await runHook('--on-abort', onAbort).catch((error: unknown) => {
+    migration.print(`${(error as Error).message} Check that the application is not paused.`);
+  });
+  await link.reverse.remove();
+  await link.resume();
+  return saveRecord(migration.quorate, { ...record, phase: 'replicating' });
+}
+
+async function undoAfter(
+  error: unknown,
+  migration: Migration,
+  record: MigrationRecord,
+  options: CutOverOptions,
+): Promise<Error> {
+  try {
+    return explained(
+      error,
+      `The cut-over was undone. ${describePhase(await undo(migration, record, options))}`,
+    );
+  } catch (second) {
+    const state = describePhase({ ...record, phase: 'switching' });
+    return explained(
+      error,
+      `Undoing the cut-over failed too: ${(second as Error).message}\n${state}`,
+    );
+  }
+}
+
+function explained(error: unknown, explanation: string): MigrationError {
+  return new MigrationError(`${(error as Error).message}\n${explanation}`);
+}

@@ -1,0 +1,103 @@
+/**
+ * Creates the objects of a dump in an open transaction, and reports those that Quorate refuses. An object that depends
+ * on a refused one is not tried, so that the report has only causes.
+ */
+import type { Finding } from '../check/findings.ts';
+import { problem, warning } from '../check/findings.ts';
+import type { Migration } from '../migration.ts';
+import { listed } from '../migration.ts';
+import type { Queries } from '../server.ts';
+import { StatementError } from '../server.ts';
+import type { Dump, DumpEntry } from './dump-entries.ts';
+
+export interface LoadedSchema {
+  readonly findings: readonly Finding[];
+  /** The entries that `--skip` has left out, with those that depend on them. */
+  readonly skipped: readonly DumpEntry[];
+}
+
+/** An entry that was not created. It has no error if the user has skipped it. */
+interface Cause {
+  readonly entry: DumpEntry;
+  readonly error: StatementError | undefined;
+  readonly dependents: DumpEntry[];
+}
+
+const DUPLICATE_OBJECT = /^(?:42P06|42P07|42710|42723)$/;
+/** Parts of another object, which a list of dependents need not name. */
+const PART =
+  /^(?:comment|privileges|default|sequence owned by|index attach|table attach|user mapping) /;
+
+/** Runs statements in a savepoint, and returns the error if Quorate refuses one of them. */
+export async function attempt(
+  transaction: Queries,
+  statements: readonly string[],
+): Promise<StatementError | undefined> {
+  // A syntax error rejects a whole query, so the savepoint needs one of its own.
+  await transaction.run('SAVEPOINT attempt');
+  try {
+    await transaction.run([...statements, 'RELEASE attempt'].join('\n;'));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof StatementError) || error.isTransient) throw error;
+    await transaction.run('ROLLBACK TO attempt; RELEASE attempt');
+    return error;
+  }
+}
+
+export async function loadSchema(
+  transaction: Queries,
+  { preamble, entries }: Dump,
+  skip: readonly string[],
+  progress: Migration['progress'],
+): Promise<LoadedSchema> {
+  await transaction.run(preamble.join('\n'));
+  const causeOf = new Map<string, Cause>();
+  for (const [i, entry] of entries.entries()) {
+    progress.showText(`Trying the schema: ${i} of ${entries.length} objects`);
+    const causes = entry.dependencies.flatMap((id) => causeOf.get(id) ?? []);
+    const cause = causes.find(({ error }) => error === undefined) ?? causes[0];
+    if (skip.includes(entry.object)) {
+      causeOf.set(entry.id, { entry, error: undefined, dependents: [] });
+    } else if (cause === undefined) {
+      const error = await attempt(transaction, entry.statements);
+      if (error !== undefined) causeOf.set(entry.id, { entry, error, dependents: [] });
+    } else {
+      cause.dependents.push(entry);
+      causeOf.set(entry.id, cause);
+    }
+  }
+  const causes = [...new Set(causeOf.values())];
+  return {
+    findings: causes.map(findingOf),
+    skipped: causes.flatMap(({ entry, error, dependents }) =>
+      error === undefined ? [entry, ...dependents] : [],
+    ),
+  };
+}
+
+function findingOf({ entry: { object }, error, dependents }: Cause): Finding {
+  const names = listed(dependents.map((each) => each.object).filter((name) => !PART.test(name)));
+  if (error === undefined) {
+    const also = names === '' ? '' : `\nSo are the objects that depend on it: ${names}.`;
+    return warning(object, `The object is left out.${also}`, 'The application must not need it.');
+  }
+  if (DUPLICATE_OBJECT.test(error.code)) {
+    return problem(
+      object,
+      'An object of this name already exists in Quorate.',
+      'Drop it, or create an empty database and name it with -d.',
+    );
+  }
+  const lines = [
+    `Quorate refuses it: ${error.reason} (${error.code})`,
+    ...(error.hint === undefined ? [] : [error.hint]),
+    ...(names === '' ? [] : [`These objects depend on it, and were not tried: ${names}.`]),
+  ];
+  const argument = `'${object.replaceAll("'", String.raw`'\''`)}'`;
+  return problem(
+    object,
+    lines.join('\n'),
+    `Change or drop it in PostgreSQL, or leave it behind with --skip ${argument}.`,
+  );
+}

@@ -1,0 +1,53 @@
+/** Copies the positions of sequences, which logical replication does not carry. */
+import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
+import type { Relation } from './relations.ts';
+import { listRelations, namesOf } from './relations.ts';
+import type { Queries } from './server.ts';
+
+const SEQUENCES_PER_QUERY = 200;
+
+/**
+ * Copies the sequences that both databases have. A cut-over calls `copy` before and during the write pause, so that the
+ * pause has to set only the sequences that were used in between.
+ */
+export class SequenceCopier {
+  readonly #from: Queries;
+  readonly #to: Queries;
+  readonly sequences: readonly Relation[];
+  /** The arguments of the latest `setval`, by sequence. */
+  readonly #copied = new Map<Relation, string>();
+
+  private constructor(from: Queries, to: Queries, sequences: readonly Relation[]) {
+    this.#from = from;
+    this.#to = to;
+    this.sequences = sequences;
+  }
+
+  static async between(from: Queries, to: Queries): Promise<SequenceCopier> {
+    const present = new Set(namesOf(await listRelations(to, "relkind = 'S'")));
+    const sequences = await listRelations(from, "relkind = 'S'");
+    return new SequenceCopier(
+      from,
+      to,
+      sequences.filter(({ name }) => present.has(name)),
+    );
+  }
+
+  async copy(signal: AbortSignal): Promise<void> {
+    for (let start = 0; start < this.sequences.length; start += SEQUENCES_PER_QUERY) {
+      signal.throwIfAborted();
+      const batch = this.sequences.slice(start, start + SEQUENCES_PER_QUERY);
+      const reads = batch.map(
+        ({ sql }, i) => `SELECT ${i} AS i, last_value || ', ' || is_called AS state FROM ${sql}`,
+      );
+      const rows = await this.#from.rows<'state'>(`${reads.join(' UNION ALL ')} ORDER BY i`);
+      const writes = batch.flatMap((sequence, i) => {
+        const state = rows[i]?.state ?? '';
+        if (this.#copied.get(sequence) === state) return [];
+        this.#copied.set(sequence, state);
+        return `setval(${quoteLiteral(sequence.sql)}, ${state})`;
+      });
+      if (writes.length > 0) await this.#to.run(`SELECT ${writes.join()}`);
+    }
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * The part of a cut-over that has a timeout. It stops the writes to the publisher, and brings the subscriber to the
+ * same state. It reads no rows of tables, and of the catalog only the list of relations.
+ */
+import type { Snapshots } from './compare/compare-tables.ts';
+import { takeSnapshot } from './compare/snapshots.ts';
+import { runHook } from './hooks.ts';
+import type { Link } from './link.ts';
+import type { Migration } from './migration.ts';
+import { counted } from './migration.ts';
+import { listRelations, namesOf } from './relations.ts';
+import { requireUnchangedSchema } from './schema/fingerprint.ts';
+import { SequenceCopier } from './sequences.ts';
+import type { Server } from './server.ts';
+import { MigrationError } from './server.ts';
+import { forbidWrites, terminateSessionsBefore } from './write-fence.ts';
+
+export interface PauseOptions {
+  readonly replicatesBack: boolean;
+  /** When the checksums are compared, relative to the pause. */
+  readonly checksums: 'after' | 'during' | 'never';
+  readonly timeoutMs: number;
+  /** A shell command of the user. */
+  readonly onPause: string | undefined;
+}
+
+interface Prepared {
+  readonly sequences: SequenceCopier;
+  readonly relations: string;
+}
+
+export class WritePause {
+  readonly #migration: Migration;
+  readonly #link: Link;
+  readonly #options: PauseOptions;
+  readonly #prepared: Prepared;
+  #startMs = 0;
+  /** What the pause is doing, for the message of a timeout. */
+  #step = 'running --on-pause';
+
+  private constructor(migration: Migration, link: Link, options: PauseOptions, prepared: Prepared) {
+    this.#migration = migration;
+    this.#link = link;
+    this.#options = options;
+    this.#prepared = prepared;
+  }
+
+  static async prepare(
+    migration: Migration,
+    link: Link,
+    options: PauseOptions,
+  ): Promise<WritePause> {
+    const relations = await storedRelations(link.publisher);
+    await requireUnchangedSchema(migration, link.publisher);
+    const sequences = await SequenceCopier.between(link.publisher, link.subscriber);
+    await sequences.copy(migration.signal);
+    return new WritePause(migration, link, options, { sequences, relations });
+  }
+
+  /** The time since the pause began, with its unit. */
+  get elapsed(): string {
+    return `${((performance.now() - this.#startMs) / 1000).toFixed(2)} s`;
+  }
+
+  /** Afterwards both databases have the same contents, and neither changes. */
+  async stopWrites(snapshots: Snapshots): Promise<void> {
+    const { subscriber } = this.#link;
+    const timeout = new AbortController();
+    const signal = AbortSignal.any([this.#migration.signal, timeout.signal]);
+    const timer = setTimeout(() => {
+      timeout.abort(new MigrationError(`the write pause reached --timeout while ${this.#step}.`));
+      // The old primary must become writable again even if the other database does not answer.
+      subscriber.disconnect();
+      snapshots[subscriber.name === 'Quorate' ? 'quorate' : 'postgres'].destroy();
+    }, this.#options.timeoutMs);
+    this.#startMs = performance.now();
+    try {
+      await this.#run(snapshots, signal);
+      signal.throwIfAborted();
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #run(snapshots: Snapshots, signal: AbortSignal): Promise<void> {
+    const link = this.#link;
+    const { publisher, subscriber } = link;
+    const { onPause, checksums, replicatesBack } = this.#options;
+    const { sequences, relations } = this.#prepared;
+    const report = (text: string): void => this.#migration.print(`${this.elapsed}: ${text}`);
+
+    await runHook('--on-pause', onPause, signal);
+    if (onPause !== undefined) report('the application is paused.');
+
+    this.#step = `ending the sessions of ${publisher.name}`;
+    const since = await forbidWrites(publisher, signal);
+    report(`${publisher.name} is read-only.`);
+
+    this.#step = `waiting for ${subscriber.name} to apply the last changes`;
+    // A session that was logging in during the first round may have got the old default.
+    do await link.catchUp(signal);
+    while (await terminateSessionsBefore(publisher, since, signal));
+    if ((await storedRelations(publisher)) !== relations) {
+      throw new MigrationError(
+        `a table or sequence has just been created or dropped in ${publisher.name}.`,
+      );
+    }
+    report(`${subscriber.name} has all changes.`);
+
+    this.#step = 'copying the sequences';
+    await sequences.copy(signal);
+    report(
+      `${subscriber.name} has the positions of ${counted(sequences.sequences.length, 'sequence')}.`,
+    );
+
+    this.#step = 'ending the replication';
+    // Disabled before the other slot exists, so that no change can return to its origin.
+    await link.alter('DISABLE');
+    if (checksums !== 'never')
+      await Promise.all([snapshots.postgres, snapshots.quorate].map(takeSnapshot));
+
+    this.#step = `creating a slot in ${subscriber.name}`;
+    if (replicatesBack) await link.reverse.createSlot(signal);
+  }
+}
+
+async function storedRelations(server: Server): Promise<string> {
+  return namesOf(await listRelations(server, "relkind IN ('r', 'S')")).join();
+}

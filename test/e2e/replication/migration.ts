@@ -1,0 +1,148 @@
+/** Moves a database to Quorate and back with `quorate migrate`, under load. replication.test.ts runs this test. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { Command } from '../../support/command.ts';
+import type { PostgresVersion } from '../../support/real-postgres.ts';
+import type { Database, Servers } from './servers.ts';
+import { SECURED } from './servers.ts';
+import { CREATE_SAMPLES, insertSamples } from './type-samples.ts';
+
+const NAME = 'moving';
+const WRITE_INTERVAL_MS = 20;
+
+const SCHEMA = `
+  CREATE ROLE moving_app LOGIN PASSWORD 'apple-pie-3';
+  ALTER DATABASE ${NAME} SET datestyle = 'SQL, DMY';
+  ALTER DATABASE ${NAME} SET timezone = 'Asia/Tokyo';
+  ALTER DATABASE ${NAME} SET extra_float_digits = -3;
+  CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, at timestamptz DEFAULT now());
+  ALTER TABLE orders OWNER TO moving_app;
+  CREATE TABLE "Tags" (tag text) PARTITION BY LIST (tag);
+  CREATE TABLE other_tags PARTITION OF "Tags" DEFAULT;
+  INSERT INTO "Tags" VALUES ('a'), ('a'), ('b');
+  CREATE MATERIALIZED VIEW tag_count AS SELECT count(*) FROM "Tags";
+  CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING`;
+
+/** Inserts into whichever database accepts writes, as an application behind a failover proxy would. */
+class Writer {
+  readonly acknowledged: string[] = [];
+  /** The SQLSTATEs of the inserts that have failed. */
+  readonly errors = new Set<unknown>();
+  #isStopped = false;
+  readonly #running: Promise<void>;
+  /** Stands for the application's configuration. */
+  database: Database;
+
+  constructor(database: Database) {
+    this.database = database;
+    this.#running = this.#run();
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isStopped) {
+      const id = await this.database
+        .value('INSERT INTO orders DEFAULT VALUES RETURNING id')
+        .catch((error: unknown) => void this.errors.add((error as { code?: string }).code));
+      if (typeof id === 'string') this.acknowledged.push(id);
+      await pause(WRITE_INTERVAL_MS);
+    }
+  }
+
+  async moveTo(database: Database): Promise<void> {
+    this.database = database;
+    const goal = this.acknowledged.length + 3;
+    await database.servers.until('writes', () => this.acknowledged.length >= goal);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running;
+  }
+}
+
+export function testMigration(shared: () => Servers, versions: readonly PostgresVersion[]): void {
+  it('quorate migrate moves a database there and back', async ({ onTestFinished }) => {
+    const version = versions.at(-1) ?? '15';
+    const old = await shared().createDatabase(version, NAME);
+    const target = await shared().createDatabase('quorate', NAME);
+    await old.query(`${CREATE_SAMPLES}; ${insertSamples(0)}; ${SCHEMA}`);
+    const writer = new Writer(old);
+    onTestFinished(() => writer.stop());
+
+    const login = { user: SECURED.user };
+    const migrate = async (code: number, step: string, ...flags: string[]): Promise<string> => {
+      const command = new Command(
+        ['migrate', step, old.url(login), '--url', target.url(login), ...flags],
+        ['env', `PGPASSWORD=${SECURED.password}`],
+      );
+      expect(await command.exit, command.output).toBe(code);
+      expect(command.output).not.toContain(SECURED.password);
+      return command.output;
+    };
+    const pgDump = ['--pg-dump', shared().postgres(version).program('pg_dump')];
+    const patiently = ['--timeout', '60'];
+    const count = (database: Database, from: string): Promise<unknown> =>
+      database.value(`SELECT count(*) FROM ${from}`);
+
+    const report = await migrate(1, 'start', ...pgDump);
+    expect(report).toContain('ALTER TABLE public.other_tags REPLICA IDENTITY FULL;');
+    expect(report).toContain("--skip 'rule public.orders keep'");
+    expect(report).toContain('found 2 problems');
+    expect(await count(old, 'pg_publication')).toBe('0');
+    expect(await count(target, "pg_roles WHERE rolname = 'moving_app'")).toBe('0');
+
+    await old.query('ALTER TABLE other_tags REPLICA IDENTITY FULL');
+    const started = await migrate(0, 'start', ...pgDump, '--skip', 'rule public.orders keep');
+    expect(started).toContain('The checksums are equal: 3 tables');
+    expect(await target.value('TABLE tag_count')).toBe('3');
+    const verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'moving_app'";
+    expect(await target.value(verifier)).toBe(await old.value(verifier));
+
+    // A mismatch in the pause undoes the cut-over.
+    await target.query(`INSERT INTO "Tags" VALUES ('b')`);
+    const undone = await migrate(
+      1,
+      'cutover',
+      '--replicate-back',
+      '--checksums=during',
+      ...patiently,
+    );
+    expect(undone).toContain('the row (tag)=(b) is missing in PostgreSQL');
+    expect(undone).toContain('The cut-over was undone.');
+    await writer.moveTo(old);
+    await target.query(`DELETE FROM "Tags" WHERE tag = 'b'; INSERT INTO "Tags" VALUES ('b')`);
+
+    // The hook kills the command as soon as the cut-over is decided. The second run completes it.
+    const killed = new Command([
+      'migrate',
+      'cutover',
+      old.url(),
+      '--url',
+      target.url(),
+      '--replicate-back',
+      ...patiently,
+      '--on-switch=kill -9 $PPID',
+    ]);
+    expect(await killed.exit, killed.output).toBeNull();
+    await writer.moveTo(target);
+    await expect(old.query('INSERT INTO orders DEFAULT VALUES')).rejects.toThrow();
+    expect(await migrate(0, 'cutover')).toContain('The interrupted cut-over is complete.');
+
+    expect(await migrate(0, 'back', ...patiently)).toContain('The checksums are equal: 3 tables');
+    await writer.moveTo(old);
+    await writer.stop();
+    const stored = (await old.query('SELECT id FROM orders')).flat();
+    expect(stored).toEqual(expect.arrayContaining(writer.acknowledged));
+    expect(writer.errors, 'a sequence is behind').not.toContain('23505');
+
+    expect(await migrate(0, 'finish')).toContain('The database in Quorate stays read-only.');
+    for (const database of [old, target]) {
+      database.disconnect();
+      expect(await count(database, `pg_replication_slots WHERE database = '${NAME}'`)).toBe('0');
+      expect(await count(database, "pg_subscription WHERE subname ~ '^quorate_migration'")).toBe(
+        '0',
+      );
+      expect(await count(database, 'pg_publication')).toBe('0');
+    }
+  });
+}
