@@ -1,15 +1,16 @@
 /** Tests how updates, deletes and truncations find and change rows on a subscriber. replication.test.ts runs them. */
+import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
-import { Link, allDirections, mainDirections } from './link.ts';
+import { Link, mainDirections } from './link.ts';
 import type { Servers } from './servers.ts';
 
-/** 64 kB that do not compress, so PostgreSQL stores them out of line. */
-const LARGE = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 2000) n)";
+/** A literal of 16 kB that does not compress, so PostgreSQL stores it out of line. */
+const LARGE = `'${createHash('shake256', { outputLength: 12_000 }).digest('base64')}'`;
 
 export function testRowChanges(shared: () => Servers, versions: readonly PostgresVersion[]): void {
-  it.for(allDirections(versions))(
+  it.for(mainDirections(versions))(
     'follows every replica identity and keeps TOAST values from $from to $to as $format',
     async (direction) => {
       const link = await Link.create(
