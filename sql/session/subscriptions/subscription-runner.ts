@@ -2,7 +2,6 @@
  * Runs the workers of one subscription, one after the other, for as long as this node has its claim. After a transient
  * error it starts the next worker with back-off. It records any other error in the claim, which stops the subscription.
  */
-import type { Logger } from '../../../src/base/env/env.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { resumeHint, workerErrorOf } from '../../replication/subscriptions/subscription-errors.ts';
 import type { WorkerError } from '../../replication/subscriptions/subscription-rows.ts';
@@ -23,7 +22,7 @@ const PAUSE_MS_MAX = 5000;
 const LOG_AGAIN_MS = 60_000;
 
 export interface RunnerPorts extends Pick<SessionEnv, 'clock' | 'scheduler'> {
-  readonly log: Pick<Logger, 'info' | 'warn'>;
+  readonly log: Record<'info' | 'warn', (fields: Record<string, unknown>, message: string) => void>;
   readonly claims: SubscriptionClaims;
   readonly worker: SubscriptionWorker;
 }

@@ -33,7 +33,7 @@ const TICK_MS = 1000;
 const URGENT_TICK_MS = 250;
 /** A subscription is taken over when its node has been down, or has said that it does not run it, for this long. */
 const VACANT_MS = 1000;
-/** The same for a node that is connected but does not answer. It may only be busy with a large commit. */
+/** A node that is connected but silent gets this long, because it may only be busy with a large commit. */
 const SILENT_MS = 10_000;
 /** How long a drain or a shutdown waits for the workers to end and for the claims to be released. */
 const HAND_OVER_MS = 2000;
