@@ -137,7 +137,7 @@ export class Link {
            FROM quorate_subscriptions WHERE name = '${this.name}'`
         : // The worker sets `latest_end_lsn` at a keepalive, when it has applied everything that came before.
           `SELECT CASE WHEN NOT subenabled THEN 'disabled' WHEN pid IS NULL THEN 'retrying' ELSE 'streaming' END AS state,
-             latest_end_lsn AS applied_lsn, extract(epoch FROM now() - latest_end_time) AS lag_seconds,
+             latest_end_lsn AS applied_lsn, extract(epoch FROM now() - last_msg_send_time) AS lag_seconds,
              0 AS rows_copied, CASE WHEN pid IS NULL THEN 'its worker is not running' END AS error,
              'Fix the cause, which is in the log of PostgreSQL.' AS error_hint
            FROM pg_subscription s LEFT JOIN pg_stat_subscription t ON subid = s.oid AND relid IS NULL
@@ -170,10 +170,19 @@ export class Link {
         ? 'SELECT pg_current_wal_lsn()'
         : `SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, '${this.name}', '')`,
     );
-    await this.waitFor(signal, (status) => {
+    await this.waitFor(signal, async (status) => {
       this.#migration.progress.showText(`Catching up: ${describeLag(status)}`);
-      return hasApplied(status, position ?? '');
+      return hasApplied(status, position ?? '') || (await this.#hasConfirmed(position ?? ''));
     });
+  }
+
+  /** Under steady writes Quorate sends no keepalives, so only its slot shows how far PostgreSQL has come. */
+  async #hasConfirmed(position: string): Promise<boolean> {
+    if (this.publisher.name !== 'Quorate') return false;
+    const answer = await this.publisher.value(
+      `SELECT confirmed_flush_lsn >= '${position}' FROM pg_replication_slots WHERE slot_name = '${this.name}'`,
+    );
+    return answer === 't';
   }
 
   /** Polls the subscription, and throws if it has stopped. */
