@@ -15,6 +15,7 @@ import { parseStatements } from '../../parser/parse.ts';
 import type {
   RowChange,
   SourceChange,
+  SourceRelation,
   Truncation,
 } from '../../replication/apply/source-messages.ts';
 import { quoted } from '../../replication/apply/source-snapshot.ts';
@@ -26,7 +27,7 @@ import { SubscriptionStopped } from '../../replication/subscriptions/worker-api.
 import { CollectingSink } from '../routines/nested-statements.ts';
 import { StatementRunner } from '../statements/statement-runner.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { ApplyHints, ChangeApplier, runsOf } from './change-applier.ts';
+import { ApplyHints, ChangeApplier } from './change-applier.ts';
 import { SubscribedTargets } from './subscribed-targets.ts';
 import type { WorkerSession } from './worker-session.ts';
 import { isPermanent, isRepeatable } from './worker-session.ts';
@@ -178,7 +179,7 @@ export class StreamApplier {
   /** Returns the number of deletes without a row. */
   *#apply(changes: readonly SourceChange[], locksRows: boolean): Steps<number> {
     let missingRows = 0;
-    for (const run of runsOf(changes, (a, b) => a.kind !== 'truncate' && b.kind !== 'truncate')) {
+    for (const run of seriesOf(changes)) {
       const [first] = run;
       if (first?.kind === 'truncate') yield* this.#truncate(first);
       else {
@@ -213,4 +214,32 @@ export class StreamApplier {
     };
     yield* new StatementRunner(ctx).run(job, mode);
   }
+}
+
+/**
+ * Splits the changes at each truncation, and where the publisher has described a table again. PostgreSQL also does that
+ * after ANALYZE. Each description has its own `RowSearch`, which must see the rows that earlier changes have written.
+ */
+function seriesOf(changes: readonly SourceChange[]): SourceChange[][] {
+  const series: SourceChange[][] = [];
+  const relations = new Set<SourceRelation>();
+  const names = new Set<string>();
+  let open: SourceChange[] | undefined;
+  for (const change of changes) {
+    if (change.kind === 'truncate') {
+      series.push([change]);
+      open = undefined;
+      continue;
+    }
+    const { relation } = change;
+    if (!relations.has(relation)) {
+      const name = `${relation.schema}\0${relation.name}`;
+      if (names.has(name)) open = undefined;
+      names.add(name);
+      relations.add(relation);
+    }
+    if (open === undefined) series.push((open = []));
+    open.push(change);
+  }
+  return series;
 }

@@ -108,6 +108,19 @@ describe('a subscription', () => {
     expect(await target(counts)).toEqual(await source(counts));
   });
 
+  it('finds a row without a key that was inserted before its table was described again', async () => {
+    const both = await pair(
+      'CREATE TABLE f (a int); ALTER TABLE f REPLICA IDENTITY FULL',
+      'CREATE TABLE f (a int, b int)',
+      ', copy_data = false',
+    );
+    await both.source('INSERT INTO f VALUES (1), (2)');
+    await both.source('ALTER TABLE f ADD COLUMN b int');
+    await both.source('DELETE FROM f WHERE a = 1');
+    expect(await catchUp(both)).toBeUndefined();
+    expect(await both.target('SELECT a FROM f')).toEqual(['2']);
+  });
+
   it('fires only replica and always row triggers, as the owner, and checks no foreign key', async () => {
     const both = await pair(
       'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)',
