@@ -176,6 +176,9 @@ describe('the schema', () => {
       'column public.f.e',
     ]);
     expect(await changesOf("ALTER TYPE public.e ADD VALUE 'b'")).toEqual(['type public.e']);
+    const create = 'CREATE TABLE public.g (id int PRIMARY KEY)';
+    await left.run(create);
+    expect(await changesOf(`DROP TABLE public.g; ${create}`)).toEqual(['table public.g']);
   });
 
   it('needs a replica identity for every table', async () => {

@@ -8,7 +8,7 @@ import { runHook } from './hooks.ts';
 import type { Link } from './link.ts';
 import type { Migration } from './migration.ts';
 import { counted } from './migration.ts';
-import { listRelations, namesOf } from './relations.ts';
+import { listRelations } from './relations.ts';
 import { requireUnchangedSchema } from './schema/fingerprint.ts';
 import { SequenceCopier } from './sequences.ts';
 import type { Server } from './server.ts';
@@ -127,5 +127,6 @@ export class WritePause {
 }
 
 async function storedRelations(server: Server): Promise<string> {
-  return namesOf(await listRelations(server, "relkind IN ('r', 'S')")).join();
+  const relations = await listRelations(server, "relkind IN ('r', 'S')");
+  return relations.map(({ oid, name }) => `${oid} ${name}`).join();
 }

@@ -12,11 +12,13 @@ import { MigrationError } from '../server.ts';
 
 export type Fingerprint = Readonly<Record<string, string>>;
 
+/** A table's OID counts, because a table that is dropped and created again is no longer in the publication. */
 const FINGERPRINT = `
   WITH schemas AS (SELECT n.oid, nspname FROM pg_namespace n WHERE ${IS_USER_SCHEMA}),
   relations AS (
     SELECT c.oid, nspname || '.' || relname AS name, relkind, concat_ws(' ', relkind, relpersistence, relreplident,
-      relrowsecurity, relforcerowsecurity, relowner, relacl, pg_get_expr(relpartbound, c.oid)) AS definition
+      relrowsecurity, relforcerowsecurity, relowner, relacl, pg_get_expr(relpartbound, c.oid),
+      CASE WHEN relkind = 'r' THEN c.oid::text END) AS definition
     FROM pg_class c JOIN schemas s ON s.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'c', 'f')),
   objects (name, definition) AS (
     SELECT CASE relkind WHEN 'v' THEN 'view ' WHEN 'm' THEN 'view ' WHEN 'S' THEN 'sequence ' WHEN 'c' THEN 'type '
