@@ -15,9 +15,10 @@ import { runHook } from './hooks.ts';
 import { Link } from './link.ts';
 import { refreshMaterializedViews } from './materialized-views.ts';
 import type { Migration } from './migration.ts';
+import { listed } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
 import { saveRecord } from './record.ts';
-import { listTables } from './relations.ts';
+import { listTables, namesOf } from './relations.ts';
 import {
   requireSameTables,
   requireUnchangedSchema,
@@ -141,6 +142,7 @@ async function checkReadiness(
     throw new MigrationError(`the cut-over has not begun.\n${formatFindings(findings)}`);
   }
   await link.resume();
+  await requireSubscribedTables(link, found.excluded);
   await awaitCopy(migration, link);
   const mustVerify = !found.isVerified && checksums === 'after' && found.primary === 'PostgreSQL';
   const record = mustVerify ? await verify(migration, found) : found;
@@ -148,6 +150,18 @@ async function checkReadiness(
   await refreshMaterializedViews(migration, publisher, subscriber);
   await saveFingerprint(migration.quorate, subscriber.name, await takeFingerprint(subscriber));
   return record;
+}
+
+/** A table that was dropped and created again at the subscriber has left the subscription, and gets no changes. */
+async function requireSubscribedTables(link: Link, excluded: readonly string[]): Promise<void> {
+  const subscribed = await link.tableStates();
+  const tables = namesOf(await listTables(link.publisher, excluded));
+  const missing = tables.filter((name) => !subscribed.has(name));
+  if (missing.length === 0) return;
+  throw new MigrationError(
+    `these tables are not replicated to ${link.subscriber.name}: ${listed(missing)}.\n` +
+      'The cut-over has not begun. Create them there if they are missing, and run "quorate migrate refresh".',
+  );
 }
 
 /** Sets up the way back except for its slot, and waits until the lag is small. */
