@@ -126,7 +126,11 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     expect(await killed.exit, killed.output).toBeNull();
     await writer.moveTo(target);
     await expect(old.query('INSERT INTO orders DEFAULT VALUES')).rejects.toThrow();
-    expect(await migrate(0, 'cutover')).toContain('The interrupted cut-over is complete.');
+    await old.query(`BEGIN READ WRITE; INSERT INTO "Tags" VALUES ('late'); COMMIT`);
+    const completed = await migrate(1, 'cutover');
+    expect(completed).toContain('The interrupted cut-over is complete.');
+    expect(completed).toContain('written to PostgreSQL after the pause');
+    await old.query(`BEGIN READ WRITE; DELETE FROM "Tags" WHERE tag = 'late'; COMMIT`);
 
     expect(await migrate(0, 'back', ...patiently)).toContain('The checksums are equal: 3 tables');
     await writer.moveTo(old);

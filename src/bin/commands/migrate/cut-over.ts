@@ -6,6 +6,7 @@
  * exists. Before that update a failure is undone, and after it a later run completes the cut-over. Nothing in the write
  * pause reads the rows of a table, unless the user asks for that.
  */
+import { randomUUID } from 'node:crypto';
 import { formatFindings, hasProblem } from './check/findings.ts';
 import { checkPublishing } from './check/table-checks.ts';
 import { compareTables, describeComparison } from './compare/compare-tables.ts';
@@ -17,7 +18,7 @@ import { refreshMaterializedViews } from './materialized-views.ts';
 import type { Migration } from './migration.ts';
 import { listed } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
-import { saveRecord } from './record.ts';
+import { replaceRecord, saveRecord } from './record.ts';
 import { listTables, namesOf } from './relations.ts';
 import {
   requireSameTables,
@@ -52,7 +53,10 @@ export async function cutOver(
   const { to } = options;
   let record = found;
   if (record.phase === 'switching' && record.primary !== to) {
-    record = await undo(migration, record, options);
+    // The earlier run may only have lost its lock. It must not decide after the primary is open again.
+    const revoked = { ...record, attempt: undefined };
+    if (!(await replaceRecord(migration.quorate, record, revoked))) throw overtaken();
+    record = await undo(migration, revoked, options);
     migration.print(`Undid an interrupted cut-over. ${describePhase(record)}`);
     if (options.isUndo) return;
   } else if (options.isUndo) {
@@ -63,8 +67,8 @@ export async function cutOver(
       migration.print(`Nothing to do. ${describePhase(record)}`);
       return;
     }
-    const failure = await announce(migration, record, options);
-    await complete(migration, record);
+    let failure = await announce(migration, record, options);
+    failure = (await complete(migration, record)) ?? failure;
     migration.print('The interrupted cut-over is complete. Its checksums were not compared.');
     if (failure !== undefined) throw failure;
     return;
@@ -93,9 +97,14 @@ async function switchOver(
       return comparison.mismatches.length === 0;
     };
     await prepare(migration, link, options);
-    await saveRecord(quorate, { ...record, phase: 'switching' });
+    const switching = await saveRecord(quorate, {
+      ...record,
+      phase: 'switching',
+      attempt: randomUUID(),
+    });
+    let stoppedAt: string;
     try {
-      await pause.stopWrites(snapshots);
+      stoppedAt = await pause.stopWrites(snapshots);
       if (options.checksums === 'during' && !(await compare())) {
         throw new MigrationError('the checksums differ.');
       }
@@ -103,11 +112,11 @@ async function switchOver(
     } catch (error) {
       throw await undoAfter(error, migration, record, options);
     }
-    const switched = await decide(migration, record, options);
+    const switched = await decide(migration, switching, stoppedAt, options);
     let failure = await announce(migration, switched, options);
     migration.print(`The write pause took ${pause.elapsed}.`);
     try {
-      await complete(migration, switched);
+      failure = (await complete(migration, switched)) ?? failure;
       if (switched.replicatesBack)
         failure = (await awaitFollower(migration, link.reverse)) ?? failure;
       if (options.checksums === 'after' && !(await compare())) {
@@ -196,19 +205,29 @@ async function prepare(migration: Migration, link: Link, options: CutOverOptions
 async function decide(
   migration: Migration,
   record: MigrationRecord,
+  stoppedAt: string,
   { to, replicatesBack }: CutOverOptions,
 ): Promise<MigrationRecord> {
-  const switched = { ...record, phase: 'switched', primary: to, replicatesBack } as const;
-  try {
-    return await saveRecord(migration.quorate, switched);
-  } catch (error) {
-    // The update may have committed, so the old primary cannot be opened again without reading the record.
-    throw explained(
-      error,
-      `It is unknown whether the cut-over was recorded, and ${record.primary} stays read-only. ` +
-        `Keep the application paused, and run ${commandToReach(to)} again.`,
-    );
-  }
+  const changes = { phase: 'switched', primary: to, replicatesBack, stoppedAt } as const;
+  const switched = { ...record, ...changes, attempt: undefined };
+  const isDecided = await replaceRecord(migration.quorate, record, switched).catch(
+    (error: unknown) => {
+      // The update may have committed, so the old primary cannot be opened again without reading the record.
+      throw explained(
+        error,
+        `It is unknown whether the cut-over was recorded, and ${record.primary} stays read-only. ` +
+          `Keep the application paused, and run ${commandToReach(to)} again.`,
+      );
+    },
+  );
+  if (!isDecided) throw overtaken();
+  return switched;
+}
+
+function overtaken(): MigrationError {
+  return new MigrationError(
+    'another "quorate migrate" has changed the migration meanwhile. See "quorate migrate status".',
+  );
 }
 
 /** Opens the new primary to the application. Returns an error of `--on-switch`, so that the later steps still run. */
@@ -243,12 +262,24 @@ async function awaitFollower(migration: Migration, link: Link): Promise<Error | 
   return undefined;
 }
 
-async function complete(migration: Migration, record: MigrationRecord): Promise<void> {
+/** Returns an error if the former primary has been written since the pause, so that the later steps still run. */
+async function complete(migration: Migration, record: MigrationRecord): Promise<Error | undefined> {
   const link = new Link(migration, record);
+  const wasWritten = await link.reverse.hasChangesAfter(record.stoppedAt ?? '', migration.signal);
   await link.reverse.remove();
   if (record.replicatesBack) await link.resume();
   const phase = record.replicatesBack ? 'replicating' : 'detached';
-  await saveRecord(migration.quorate, { ...record, phase, isVerified: false });
+  await saveRecord(migration.quorate, {
+    ...record,
+    phase,
+    isVerified: false,
+    stoppedAt: undefined,
+  });
+  if (!wasWritten) return undefined;
+  return new MigrationError(
+    `a client has overridden the read-only default and written to ${link.subscriber.name} after the pause. ` +
+      `Those changes may be missing in ${record.primary}. Point that client at ${record.primary}, and repeat them there.`,
+  );
 }
 
 /** Returns to the state before a cut-over that is not decided. The application continues first. */

@@ -5,7 +5,7 @@ import type { MigrationRecord } from './record.ts';
 import { dropRecord } from './record.ts';
 import { MigrationError } from './server.ts';
 import { describePhase } from './status.ts';
-import { allowWrites, describeFence, isReadOnly } from './write-fence.ts';
+import { allowWrites, describeFence, forbidWrites, isReadOnly } from './write-fence.ts';
 
 /** The application stays where the latest cut-over has put it. */
 export async function finish(migration: Migration, record: MigrationRecord): Promise<void> {
@@ -36,6 +36,7 @@ export async function abandon(
     );
   }
   const mayBeFenced = record.primary === 'Quorate' || record.phase.startsWith('switch');
+  if (record.primary === 'Quorate') await forbidWrites(quorate, migration.signal);
   if (mayBeFenced) await allowWrites(postgres);
   await removeAll(migration, record);
   migration.print(

@@ -116,10 +116,27 @@ export class Link {
   }
 
   async #dropSlot(): Promise<void> {
+    await this.#useSlot('SELECT pg_drop_replication_slot(slot_name)', new AbortController().signal);
+  }
+
+  /** Whether a published row has changed after a position of `catchUp`. The subscription must be disabled. */
+  async hasChangesAfter(position: string, signal: AbortSignal): Promise<boolean> {
+    const options = `'proto_version', '1', 'publication_names', '${this.name}'`;
+    const found = await this.#useSlot(
+      `SELECT EXISTS (SELECT FROM pg_logical_slot_peek_binary_changes(slot_name, NULL, NULL, ${options})
+         WHERE lsn > '${position}' AND chr(get_byte(data, 0)) IN ('I', 'U', 'D', 'T'))`,
+      signal,
+    );
+    return found === 't';
+  }
+
+  /** Evaluates a select list for the link's slot, if it exists, once the slot has no consumer. */
+  async #useSlot(select: string, signal: AbortSignal): Promise<string | undefined> {
     const slot = `FROM pg_replication_slots WHERE slot_name = '${this.name}'`;
-    await waitUntil(new AbortController().signal, async (waitedMs) => {
+    let result: string | undefined;
+    await waitUntil(signal, async (waitedMs) => {
       try {
-        await this.publisher.run(`SELECT pg_drop_replication_slot(slot_name) ${slot}`);
+        result = await this.publisher.value(`${select} ${slot}`);
         return true;
       } catch (error) {
         // The slot stays active until its sender notices that the subscriber has gone.
@@ -128,6 +145,7 @@ export class Link {
         return false;
       }
     });
+    return result;
   }
 
   async status(): Promise<LinkStatus> {
@@ -162,8 +180,8 @@ export class Link {
     return new Map(rows.map((row) => [qualifiedName(row.nspname, row.relname), row.srsubstate]));
   }
 
-  /** Waits until the subscriber has every transaction that the publisher has committed before this call. */
-  async catchUp(signal: AbortSignal): Promise<void> {
+  /** Waits until the subscriber has every transaction that was committed before this call. Returns their position. */
+  async catchUp(signal: AbortSignal): Promise<string> {
     // The message's commit flushes the WAL, including the transactions that ran with `synchronous_commit = off`.
     const position = await this.publisher.value(
       this.publisher.name === 'Quorate'
@@ -174,6 +192,7 @@ export class Link {
       this.#migration.progress.showText(`Catching up: ${describeLag(status)}`);
       return hasApplied(status, position ?? '') || (await this.#hasConfirmed(position ?? ''));
     });
+    return position ?? '';
   }
 
   /** Under steady writes Quorate sends no keepalives, so only its slot shows how far PostgreSQL has come. */

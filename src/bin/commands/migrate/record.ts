@@ -33,6 +33,10 @@ export interface MigrationRecord {
   readonly isVerified: boolean;
   /** Whether the latest cut-over has set up replication to the former primary. */
   readonly replicatesBack: boolean;
+  /** While `switching`: identifies the run that may decide the cut-over. */
+  readonly attempt?: string | undefined;
+  /** While `switched`: the position of the former primary after its last write. */
+  readonly stoppedAt?: string | undefined;
 }
 
 export async function identifySource(postgres: Queries): Promise<string> {
@@ -56,6 +60,17 @@ export async function saveRecord(
 ): Promise<MigrationRecord> {
   await saveValue(quorate, 'migration', record);
   return record;
+}
+
+/** Saves a record only if the stored one is still `expected`, and returns whether it has done so. */
+export async function replaceRecord(
+  quorate: Queries,
+  expected: MigrationRecord,
+  record: MigrationRecord,
+): Promise<boolean> {
+  const [before, after] = [expected, record].map((each) => quoteLiteral(JSON.stringify(each)));
+  const sql = `UPDATE ${TABLE} SET value = ${after} WHERE name = 'migration' AND value = ${before} RETURNING 1`;
+  return (await quorate.value(sql)) !== undefined;
 }
 
 export async function findRecord({

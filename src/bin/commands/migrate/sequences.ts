@@ -14,8 +14,6 @@ export class SequenceCopier {
   readonly #from: Queries;
   readonly #to: Queries;
   readonly sequences: readonly Relation[];
-  /** The arguments of the latest `setval`, by sequence. */
-  readonly #copied = new Map<Relation, string>();
 
   private constructor(from: Queries, to: Queries, sequences: readonly Relation[]) {
     this.#from = from;
@@ -40,12 +38,12 @@ export class SequenceCopier {
       const reads = batch.map(
         ({ sql }, i) => `SELECT ${i} AS i, last_value || ', ' || is_called AS state FROM ${sql}`,
       );
-      const rows = await this.#from.rows<'state'>(`${reads.join(' UNION ALL ')} ORDER BY i`);
-      const writes = batch.flatMap((sequence, i) => {
-        const state = rows[i]?.state ?? '';
-        if (this.#copied.get(sequence) === state) return [];
-        this.#copied.set(sequence, state);
-        return `setval(${quoteLiteral(sequence.sql)}, ${state})`;
+      const read = (server: Queries): Promise<Record<'state', string>[]> =>
+        server.rows<'state'>(`${reads.join(' UNION ALL ')} ORDER BY i`);
+      const [wanted, found] = await Promise.all([read(this.#from), read(this.#to)]);
+      const writes = batch.flatMap(({ sql }, i) => {
+        const state = wanted[i]?.state;
+        return state === found[i]?.state ? [] : `setval(${quoteLiteral(sql)}, ${state})`;
       });
       if (writes.length > 0) await this.#to.run(`SELECT ${writes.join()}`);
     }

@@ -62,8 +62,8 @@ export class WritePause {
     return `${((performance.now() - this.#startMs) / 1000).toFixed(2)} s`;
   }
 
-  /** Afterwards both databases have the same contents, and neither changes. */
-  async stopWrites(snapshots: Snapshots): Promise<void> {
+  /** Afterwards both databases have the same contents. Returns the publisher's position after its last write. */
+  async stopWrites(snapshots: Snapshots): Promise<string> {
     const { subscriber } = this.#link;
     const timeout = new AbortController();
     const signal = AbortSignal.any([this.#migration.signal, timeout.signal]);
@@ -75,8 +75,9 @@ export class WritePause {
     }, this.#options.timeoutMs);
     this.#startMs = performance.now();
     try {
-      await this.#run(snapshots, signal);
+      const position = await this.#run(snapshots, signal);
       signal.throwIfAborted();
+      return position;
     } catch (error) {
       throw signal.aborted ? signal.reason : error;
     } finally {
@@ -84,7 +85,7 @@ export class WritePause {
     }
   }
 
-  async #run(snapshots: Snapshots, signal: AbortSignal): Promise<void> {
+  async #run(snapshots: Snapshots, signal: AbortSignal): Promise<string> {
     const link = this.#link;
     const { publisher, subscriber } = link;
     const { onPause, checksums, replicatesBack } = this.#options;
@@ -100,7 +101,8 @@ export class WritePause {
 
     this.#step = `waiting for ${subscriber.name} to apply the last changes`;
     // A session that was logging in during the first round may have got the old default.
-    do await link.catchUp(signal);
+    let position: string;
+    do position = await link.catchUp(signal);
     while (await terminateSessionsBefore(publisher, since, signal));
     if ((await storedRelations(publisher)) !== relations) {
       throw new MigrationError(
@@ -123,6 +125,16 @@ export class WritePause {
 
     this.#step = `creating a slot in ${subscriber.name}`;
     if (replicatesBack) await link.reverse.createSlot(signal);
+
+    // This reads the publisher's recent log again, so it is left until after the pause if the application is paused.
+    this.#step = `checking that ${publisher.name} is not written`;
+    if (onPause === undefined && (await link.hasChangesAfter(position, signal))) {
+      throw new MigrationError(
+        `a client has written to ${publisher.name} although it is read-only by default. Some drivers override that ` +
+          'setting. Stop the application first, or pause it with --on-pause.',
+      );
+    }
+    return position;
   }
 }
 
