@@ -2,10 +2,10 @@
  * Regenerates the JSON files in the `data` folders: `npm run data -- URL [FILE...]`. The URL names an empty database of
  * a PostgreSQL 15 on this machine, because some tables come from the files of its installation. Review the diff.
  */
-import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import pg from 'pg';
-import { format, resolveConfig } from 'prettier';
+import { writeFormatted } from '../support/formatted-file.ts';
 import { must } from '../../src/base/assert.ts';
 import { CATALOG_FILES } from './catalog-files.ts';
 import { rowsOf } from './data-file.ts';
@@ -42,7 +42,7 @@ try {
     const regenerate = `npm run data -- URL ${name}`;
     const data = await file.generate({ client, sharedFile });
     const json = JSON.stringify({ about, source, license, regenerate, data }, null, 2);
-    writeFileSync(filepath, await format(json, { ...(await resolveConfig(filepath)), filepath }));
+    writeFormatted(filepath, json);
     console.log(filepath);
   }
 } finally {

@@ -127,7 +127,7 @@ try {
   const node = cluster?.node(2);
   const url = options.url ?? `postgres://postgres@${node?.host}:${node?.sqlPort}/postgres`;
   const results = await runClients(clients, url);
-  if (cluster !== undefined && results.length > 0) await writeResults(results);
+  if (cluster !== undefined && results.length > 0) writeResults(results);
   process.exitCode = results.every(({ isPassed }) => isPassed) ? 0 : 1;
   for (const application of applications) {
     const serverUrl = cluster === undefined ? url : await startBalancer(cluster.nodes);

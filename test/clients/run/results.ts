@@ -1,7 +1,7 @@
 /** Writes the table of client test results into the manual. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { format, resolveConfig } from 'prettier';
+import { writeFormatted } from '../../support/formatted-file.ts';
 import { ROOT } from '../../support/project-root.ts';
 import type { Client } from './clients.ts';
 import { CLIENTS } from './clients.ts';
@@ -17,7 +17,7 @@ export interface Result {
 }
 
 /** Updates the rows of the clients in `results`. Clients that were not run keep their existing rows. */
-export async function writeResults(results: readonly Result[]): Promise<void> {
+export function writeResults(results: readonly Result[]): void {
   const page = fs.readFileSync(PAGE, 'utf8');
   const [before = '', rest = ''] = page.split(START);
   const [table = '', after = ''] = rest.split(END);
@@ -29,8 +29,7 @@ export async function writeResults(results: readonly Result[]): Promise<void> {
     ...CLIENTS.flatMap(({ title }) => rows.get(title) ?? []),
   ];
   const text = `${before}${START}\n\n${lines.join('\n')}\n\n${END}${after}`;
-  const style = await resolveConfig(PAGE);
-  fs.writeFileSync(PAGE, await format(text, { ...style, parser: 'markdown' }));
+  writeFormatted(PAGE, text);
 }
 
 function rowOf({ client, version, isPassed }: Result): string {
