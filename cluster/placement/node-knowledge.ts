@@ -31,7 +31,8 @@ export class NodeKnowledge {
   readonly #ports: KnowledgePorts;
   readonly #health: NodeHealth;
   #lastBulletin:
-    { bulletin: Bulletin; notes: ReadonlyMap<RangeId, string>; atMs: number } | undefined;
+    | { bulletin: Bulletin; notes: ReadonlyMap<RangeId, string>; atMs: number }
+    | undefined;
 
   constructor(ports: KnowledgePorts) {
     this.#ports = ports;

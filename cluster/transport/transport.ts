@@ -36,7 +36,12 @@ import { must } from '../../src/base/assert.ts';
 import { OLDEST_PEER_VERSION } from '../../src/base/version.ts';
 
 export type TransportErrorCode =
-  'peer_down' | 'timeout' | 'remote' | 'aborted' | 'overloaded' | 'unsupported';
+  | 'peer_down'
+  | 'timeout'
+  | 'remote'
+  | 'aborted'
+  | 'overloaded'
+  | 'unsupported';
 
 export class TransportError extends QuorateError<TransportErrorCode> {
   override readonly name = 'TransportError';

@@ -194,7 +194,11 @@ export interface FrameRel {
 }
 export interface FrameBoundRel {
   readonly kind:
-    'unbounded preceding' | 'preceding' | 'current row' | 'following' | 'unbounded following';
+    | 'unbounded preceding'
+    | 'preceding'
+    | 'current row'
+    | 'following'
+    | 'unbounded following';
   readonly offset: Scalar | undefined;
   /**
    * Compares sort key values with the offset. Set only in RANGE mode, where the offset is a distance on the single sort

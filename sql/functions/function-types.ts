@@ -129,7 +129,8 @@ export interface ResolvedAggregate {
    * sorted.
    */
   readonly ofSorted?:
-    { readonly isHypothetical: boolean; readonly result: OrderedSetImpl } | undefined;
+    | { readonly isHypothetical: boolean; readonly result: OrderedSetImpl }
+    | undefined;
   /** Batch form of `step` for aggregates that round. If it is set, window frames are not merged from partial states. */
   readonly stepFloats: StepFloats<unknown> | undefined;
   readonly stepNumbers?: StepNumbers<unknown> | undefined;

@@ -7,7 +7,14 @@ import type { CharSet } from './char-set.ts';
 export type Preference = 'long' | 'short' | undefined;
 
 export type Edge =
-  'textStart' | 'textEnd' | 'lineStart' | 'lineEnd' | 'wordStart' | 'wordEnd' | 'word' | 'noWord';
+  | 'textStart'
+  | 'textEnd'
+  | 'lineStart'
+  | 'lineEnd'
+  | 'wordStart'
+  | 'wordEnd'
+  | 'word'
+  | 'noWord';
 
 interface Common {
   readonly prefers: Preference;

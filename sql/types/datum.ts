@@ -65,7 +65,15 @@ export class NamedOid {
 
 /** A datum that is not NULL. */
 export type Value =
-  boolean | number | bigint | string | Uint8Array | Decimal | Interval | ArrayValue | NamedOid;
+  | boolean
+  | number
+  | bigint
+  | string
+  | Uint8Array
+  | Decimal
+  | Interval
+  | ArrayValue
+  | NamedOid;
 export type Datum = Value | null;
 export type Row = readonly Datum[];
 

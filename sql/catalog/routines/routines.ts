@@ -111,7 +111,8 @@ export interface TriggerDescriptor {
   readonly newTable?: string | undefined;
   /** Set for a constraint trigger. */
   readonly constraint?:
-    { readonly oid: number; readonly timing?: ConstraintTiming | undefined } | undefined;
+    | { readonly oid: number; readonly timing?: ConstraintTiming | undefined }
+    | undefined;
   readonly comment?: string | undefined;
   readonly constraintComment?: string | undefined;
 }

@@ -163,6 +163,7 @@ class Run {
     const block = this.#block;
     const at = this.#at;
     this.key = block?.bytes.latin1Slice(at + LENGTH_BYTES, endOf(block.view, at)) as
-      Key | undefined;
+      | Key
+      | undefined;
   }
 }

@@ -17,7 +17,14 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
 
 export type JoinKind =
-  'inner' | 'left' | 'right' | 'full' | 'semi' | 'anti' | 'right semi' | 'right anti';
+  | 'inner'
+  | 'left'
+  | 'right'
+  | 'full'
+  | 'semi'
+  | 'anti'
+  | 'right semi'
+  | 'right anti';
 
 export interface JoinShape {
   readonly kind: JoinKind;

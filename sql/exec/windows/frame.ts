@@ -8,7 +8,11 @@ import type { Partition } from './partition.ts';
 
 export interface FrameBound {
   readonly kind:
-    'unbounded preceding' | 'preceding' | 'current row' | 'following' | 'unbounded following';
+    | 'unbounded preceding'
+    | 'preceding'
+    | 'current row'
+    | 'following'
+    | 'unbounded following';
   /** The offset, in ROWS and GROUPS mode. */
   readonly count: number;
   /**

@@ -80,7 +80,8 @@ export function aggregate<
   argTypes: readonly A[],
   resultType: R,
   steps:
-    StepsOf<S, A, R, O> | ((argTypes: readonly [SqlType, ...SqlType[]]) => StepsOf<S, A, R, O>),
+    | StepsOf<S, A, R, O>
+    | ((argTypes: readonly [SqlType, ...SqlType[]]) => StepsOf<S, A, R, O>),
   options?: O,
 ): AggregateEntry {
   const stepsFor = (

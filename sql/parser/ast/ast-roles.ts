@@ -113,4 +113,10 @@ export interface OwnedObjects {
 }
 
 export type RoleStatement =
-  CreateRole | AlterRole | DropRole | GrantRole | Grant | AlterDefaultPrivileges | OwnedObjects;
+  | CreateRole
+  | AlterRole
+  | DropRole
+  | GrantRole
+  | Grant
+  | AlterDefaultPrivileges
+  | OwnedObjects;

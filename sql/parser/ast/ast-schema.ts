@@ -110,7 +110,10 @@ export type ColumnConstraint =
 
 /** UNIQUE and foreign key constraints can also be written on a column. Their `columns` then holds that one column. */
 export type TableConstraint =
-  CheckConstraint | UniqueConstraint | ForeignKeyConstraint | ExcludeConstraint;
+  | CheckConstraint
+  | UniqueConstraint
+  | ForeignKeyConstraint
+  | ExcludeConstraint;
 
 export interface NotNullConstraint {
   readonly kind: 'not null';

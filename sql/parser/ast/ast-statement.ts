@@ -134,7 +134,11 @@ export interface ParsedStatement {
 /** The modes of BEGIN or SET TRANSACTION. A mode that was not specified is undefined. */
 export interface TransactionModes {
   readonly isolation:
-    'serializable' | 'repeatable read' | 'read committed' | 'read uncommitted' | undefined;
+    | 'serializable'
+    | 'repeatable read'
+    | 'read committed'
+    | 'read uncommitted'
+    | undefined;
   readonly readOnly: boolean | undefined;
   readonly deferrable: boolean | undefined;
   readonly asOf?: AsOf | undefined;

@@ -366,7 +366,11 @@ export interface WindowFrame {
 }
 export interface FrameBound {
   readonly kind:
-    'unbounded preceding' | 'preceding' | 'current row' | 'following' | 'unbounded following';
+    | 'unbounded preceding'
+    | 'preceding'
+    | 'current row'
+    | 'following'
+    | 'unbounded following';
   /** Set only for the kinds 'preceding' and 'following'. */
   readonly offset: Expr | undefined;
   readonly position: number;

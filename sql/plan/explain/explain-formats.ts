@@ -3,7 +3,10 @@
 export type ExplainFormat = 'text' | 'json' | 'yaml' | 'xml';
 
 export type ExplainValue =
-  string | number | readonly ExplainValue[] | { readonly [name: string]: ExplainValue };
+  | string
+  | number
+  | readonly ExplainValue[]
+  | { readonly [name: string]: ExplainValue };
 
 export function formatExplainValue(
   format: Exclude<ExplainFormat, 'text'>,

@@ -134,7 +134,14 @@ export type DatetimeWord =
   | { readonly kind: 'filler' | 'summer time' | 'time follows' | 'refused' };
 
 export type Moment =
-  'now' | 'today' | 'tomorrow' | 'yesterday' | 'epoch' | 'allballs' | 'infinity' | '-infinity';
+  | 'now'
+  | 'today'
+  | 'tomorrow'
+  | 'yesterday'
+  | 'epoch'
+  | 'allballs'
+  | 'infinity'
+  | '-infinity';
 
 export type DateLabel = 'year' | 'month' | 'day' | 'hour' | 'minute' | 'second' | 'julian';
 

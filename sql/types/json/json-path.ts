@@ -39,10 +39,30 @@ export interface JsonPathOperation {
 }
 
 export type JsonPathMethod =
-  'abs' | 'size' | 'type' | 'floor' | 'double' | 'ceiling' | 'datetime' | 'keyvalue';
+  | 'abs'
+  | 'size'
+  | 'type'
+  | 'floor'
+  | 'double'
+  | 'ceiling'
+  | 'datetime'
+  | 'keyvalue';
 
 export type JsonPathOperator =
-  '||' | '&&' | '==' | '!=' | '<' | '<=' | '>' | '>=' | 'starts with' | '+' | '-' | '*' | '/' | '%';
+  | '||'
+  | '&&'
+  | '=='
+  | '!='
+  | '<'
+  | '<='
+  | '>'
+  | '>='
+  | 'starts with'
+  | '+'
+  | '-'
+  | '*'
+  | '/'
+  | '%';
 
 /** The level that represents `last` in `**{last}`. */
 export const LAST_LEVEL = 4294967295;

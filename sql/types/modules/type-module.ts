@@ -15,7 +15,22 @@ import type { SqlType } from '../sql-type.ts';
 
 /** The values of `pg_type.typcategory`. */
 export type TypeCategory =
-  'A' | 'B' | 'C' | 'E' | 'G' | 'I' | 'N' | 'R' | 'S' | 'D' | 'T' | 'U' | 'V' | 'X' | 'P' | 'Z';
+  | 'A'
+  | 'B'
+  | 'C'
+  | 'E'
+  | 'G'
+  | 'I'
+  | 'N'
+  | 'R'
+  | 'S'
+  | 'D'
+  | 'T'
+  | 'U'
+  | 'V'
+  | 'X'
+  | 'P'
+  | 'Z';
 
 /** What the system catalogs say about a type. */
 export interface TypeFacts {

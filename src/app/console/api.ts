@@ -174,7 +174,8 @@ export type ReplayRequest = { readonly scenario: ScenarioName } | { readonly see
 
 /** `running` means that this or another replay is being computed, and the client should repeat the request. */
 export type ReplayAnswer =
-  { readonly state: 'running' } | { readonly state: 'done'; readonly replay: PackedReplay };
+  | { readonly state: 'running' }
+  | { readonly state: 'done'; readonly replay: PackedReplay };
 
 /* ---------- reports ---------- */
 

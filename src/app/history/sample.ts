@@ -37,7 +37,11 @@ const GAUGES = {
  * of `syncSamples` samples.
  */
 export type SumKey =
-  (typeof SUMMED)[number] | `r${number}` | `e${ErrorClass}` | 'syncMedians' | 'syncSamples';
+  | (typeof SUMMED)[number]
+  | `r${number}`
+  | `e${ErrorClass}`
+  | 'syncMedians'
+  | 'syncSamples';
 /** `lag2` is the replication lag of node 2 in the ranges that this node leads, in milliseconds. */
 export type PeakKey = keyof typeof GAUGES | `lag${number}`;
 

@@ -5,7 +5,11 @@
 import { QuorateError } from '../errors.ts';
 
 export type DiskErrorCode =
-  'disk_full' | 'disk_io' | 'disk_missing' | 'disk_locked' | 'disk_damaged';
+  | 'disk_full'
+  | 'disk_io'
+  | 'disk_missing'
+  | 'disk_locked'
+  | 'disk_damaged';
 export class DiskError extends QuorateError<DiskErrorCode> {
   override readonly name = 'DiskError';
 }

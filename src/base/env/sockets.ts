@@ -69,7 +69,8 @@ export interface SocketHandlers {
 
 /** A host and port, where the host `*` means all interfaces, or the path of a Unix socket. */
 export type ListenAddress =
-  { readonly host: string; readonly port: number } | { readonly path: string };
+  | { readonly host: string; readonly port: number }
+  | { readonly path: string };
 
 export interface Listener {
   /** The port being listened on, or 0 for a Unix socket. */

@@ -230,7 +230,8 @@ function writeSurveys(file: string, surveys: readonly NodeSurvey[]): void {
 function readSurveys(file: string): readonly NodeSurvey[] {
   try {
     const plan = decodeCheckedJson(fs.readFileSync(file, 'utf8')) as
-      { surveys?: NodeSurvey[] } | undefined;
+      | { surveys?: NodeSurvey[] }
+      | undefined;
     if (plan?.surveys !== undefined) return plan.surveys;
   } catch (cause) {
     throw new ConfigError(`cannot read the plan in ${file}: ${(cause as Error).message}`);

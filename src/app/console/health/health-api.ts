@@ -54,7 +54,13 @@ export interface ClusterHistory {
 }
 
 export type Unit =
-  'perSecond' | 'perMinute' | 'ms' | 'bytes' | 'bytesPerSecond' | 'cores' | 'count';
+  | 'perSecond'
+  | 'perMinute'
+  | 'ms'
+  | 'bytes'
+  | 'bytesPerSecond'
+  | 'cores'
+  | 'count';
 
 export interface Chart {
   readonly id: string;

@@ -34,7 +34,8 @@ export interface PromptPorts extends ClientPorts {
    * while the roles cannot be read.
    */
   readonly verifyPassword:
-    ((client: Omit<PasswordClient, 'isEncrypted'>) => Promise<boolean>) | undefined;
+    | ((client: Omit<PasswordClient, 'isEncrypted'>) => Promise<boolean>)
+    | undefined;
 }
 
 interface Session {

@@ -14,7 +14,8 @@ type DatumMessage =
 
 /** A request to a worker. The arguments are sent first, followed by the `call` message. */
 export type WorkerRequest =
-  DatumMessage | { readonly kind: 'call'; readonly call: Omit<OffloadedCall, 'args'> };
+  | DatumMessage
+  | { readonly kind: 'call'; readonly call: Omit<OffloadedCall, 'args'> };
 
 /** A worker's reply. A result begins with its size, so that the node can reject it, and ends with a `datum` message. */
 export type WorkerReply =
