@@ -32,12 +32,16 @@ describe.runIf(versions.includes('15'))('logical replication', () => {
   // These tests run at the same time. They must take `onTestFinished` from their context.
   describe.concurrent('while all servers run', () => {
     testConsumers(shared, versions);
-    testMigration(shared, versions);
     testPluginOutput(shared);
     testColumnTypes(shared, versions);
     testRowChanges(shared, versions);
     testPublishedTables(shared, versions);
     testSubscriptionSecrets(shared);
+  });
+
+  // A migration changes roles in a long transaction, which would hold up the other tests' schema changes.
+  describe('alone', () => {
+    testMigration(shared, versions);
   });
 
   // These tests run one after the other, and restart what they kill.

@@ -107,7 +107,8 @@ export class WalSender {
     }
     if (messages.length > 0) this.#idleMs = 0;
     progress.noteResolved(resolved);
-    if (progress.position > progress.lastMessage) this.#keepalive(false);
+    // A PostgreSQL subscriber shows its progress in `latest_end_lsn`, which only keepalives advance.
+    if (progress.position >= progress.lastMessage) this.#keepalive(false);
     channel.flush();
     if (channel.drained !== undefined) await untilAborted(channel.drained, this.signal);
   }

@@ -188,20 +188,11 @@ export class Link {
         ? 'SELECT pg_current_wal_lsn()'
         : `SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, '${this.name}', '')`,
     );
-    await this.waitFor(signal, async (status) => {
+    await this.waitFor(signal, (status) => {
       this.#migration.progress.showText(`Catching up: ${describeLag(status)}`);
-      return hasApplied(status, position ?? '') || (await this.#hasConfirmed(position ?? ''));
+      return hasApplied(status, position ?? '');
     });
     return position ?? '';
-  }
-
-  /** Under steady writes Quorate sends no keepalives, so only its slot shows how far PostgreSQL has come. */
-  async #hasConfirmed(position: string): Promise<boolean> {
-    if (this.publisher.name !== 'Quorate') return false;
-    const answer = await this.publisher.value(
-      `SELECT confirmed_flush_lsn >= '${position}' FROM pg_replication_slots WHERE slot_name = '${this.name}'`,
-    );
-    return answer === 't';
   }
 
   /** Polls the subscription, and throws if it has stopped. */

@@ -46,9 +46,29 @@ export interface SchemaOptions {
 }
 
 const ID_BYTES = 4;
+/** A change to any role, database or subscription in the cluster can abort the schema's transaction. */
+const ATTEMPTS_MAX = 3;
 
 /** Prints the findings, and throws if there is a problem. Returns the new record, unless it has only checked. */
 export async function checkAndCopySchema(
+  migration: Migration,
+  options: SchemaOptions,
+): Promise<MigrationRecord | undefined> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await tryOnce(migration, options);
+    } catch (error) {
+      if (!isConflict(error) || attempt === ATTEMPTS_MAX) throw error;
+      migration.print('Another schema change got in the way. Trying the schema again.');
+    }
+  }
+}
+
+function isConflict(error: unknown): boolean {
+  return error instanceof StatementError && ['40001', '40P01'].includes(error.code);
+}
+
+async function tryOnce(
   migration: Migration,
   options: SchemaOptions,
 ): Promise<MigrationRecord | undefined> {
@@ -164,7 +184,7 @@ async function checkSubscription(migration: Migration): Promise<Finding[]> {
       ),
     )
     .catch((thrown: unknown) => {
-      if (thrown instanceof StatementError) return thrown;
+      if (thrown instanceof StatementError && !isConflict(thrown)) return thrown;
       throw thrown;
     });
   if (error === undefined) return [];
