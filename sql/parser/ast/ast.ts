@@ -268,7 +268,9 @@ export interface Quantified {
   readonly position: number;
 }
 
-/** `x::type`, `CAST(x AS type)`, and typed literals: `date '2024-01-01'` is a cast of a string literal, as in Postgres. */
+/**
+ * `x::type`, `CAST(x AS type)`, and typed literals: `date '2024-01-01'` is a cast of a string literal, as in Postgres.
+ */
 export interface Cast {
   readonly kind: 'cast';
   readonly operand: Expr;

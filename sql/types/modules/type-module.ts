@@ -126,7 +126,9 @@ export interface TypeModule<T extends Datum = Value, Form = RepresentationOf<T>>
   readonly borrowsOperators?: boolean;
   /** True if both the text format and the binary format are the datum itself, which is a string. */
   readonly isPlainString?: boolean;
-  /** The direction in which the text format depends on the session, so that the cast to or from text is not immutable. */
+  /**
+   * The direction in which the text format depends on the session, so that the cast to or from text is not immutable.
+   */
   readonly dependsOnSession?: 'input' | 'output' | 'both';
   /** Casts other than those through the text format. Each cast is listed by only one of its two types. */
   readonly casts?: readonly ModuleCast[];

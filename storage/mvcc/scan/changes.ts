@@ -5,7 +5,6 @@
  * changes come from the memtables, whose index skips unchanged keys. Older ones need a scan of the engine.
  */
 import { must } from '../../../src/base/assert.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { keyAfter } from '../../../src/base/span.ts';
 import { reached } from '../../../src/base/sim-hooks/probe.ts';
@@ -20,18 +19,15 @@ import {
   headKey,
   historyAtOrBelow,
 } from '../mvcc-key.ts';
-import type { Mvcc } from '../mvcc.ts';
 import type { ChangePage, ChangeQuery, KeyVersion } from '../mvcc-types.ts';
+import { addOldValues, type OldValueSources, type Version } from './old-values.ts';
 import { MergedVersionStream } from './version-stream.ts';
 
-export interface ChangeSources {
+export interface ChangeSources extends OldValueSources {
   readonly tables: readonly Memtable[];
   /** Undefined if the memtables have every version of the interval. */
   readonly engine: Engine | undefined;
-  readonly versionAt: Mvcc['versionAt'];
 }
-
-type Version = Pick<KeyVersion, 'ts' | 'value'>;
 
 /** The size that a change counts for, apart from its key and values. It bounds the number of changes in a page. */
 const CHANGE_BYTES = 128;
@@ -224,19 +220,15 @@ async function oldestOf(
 }
 
 async function withOldValues(
-  { versionAt }: ChangeSources,
+  sources: ChangeSources,
   page: ChangePage,
   replaced: PageBuilder['replaced'],
   limitBytes: number,
 ): Promise<ChangePage> {
+  const complete = await addOldValues(sources, page.changes, replaced, limitBytes);
   let bytes = 0;
   for (const [count, change] of page.changes.entries()) {
-    if (bytes >= limitBytes) return cut(page, count);
-    const known = replaced[count];
-    const found = known === undefined ? versionAt(change.key, justBefore(change.ts)) : known;
-    const old = isPromise(found) ? await found : found;
-    change.old = old?.value;
-    change.oldTs = old?.value && old.ts;
+    if (bytes >= limitBytes || count === complete) return cut(page, count);
     bytes += sizeOf(change);
   }
   return page;

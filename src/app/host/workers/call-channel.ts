@@ -1,6 +1,6 @@
 /**
- * The messages between a node and its call workers. A long array is sent in slices, because serializing it at once would
- * block the event loop.
+ * The messages between a node and its call workers. A long array is sent in slices, because serializing it at once
+ * would block the event loop.
  */
 import type { CallOutcome, OffloadedCall } from '../../../../sql/functions/offloaded-call.ts';
 import type { ArrayValue, Datum, Row } from '../../../../sql/types/datum.ts';
