@@ -1,6 +1,6 @@
 /**
  * Groups the changes of a page by commit timestamp, without decoding them. The reader sorts and spills these runs
- * instead of single changes, which costs a large transaction one item for each few hundred rows.
+ * instead of single changes, which costs a large transaction one item for every few hundred rows.
  *
  * A run comes from one span of the frontier. No other run with its timestamp has a key in that span, so runs that are
  * sorted by timestamp and first key yield their changes in order of timestamp and key.
@@ -32,7 +32,7 @@ interface OpenRun {
 /** The size that a decoded change counts for, apart from its bytes. It bounds the number of changes in a batch. */
 const CHANGE_BYTES = 128;
 /** A batch ends after a run, so runs are a fraction of its size. */
-const RUNS_PER_BATCH = 32;
+const RUNS_PER_BATCH = 8;
 
 export const IN_COMMIT_ORDER: SpoolFormat<ChangeRun> = {
   keyOf: ({ ts, bytes }) => (timestampBytes(ts) + keyOfChange(bytes, 0)) as Key,

@@ -18,7 +18,7 @@ const TS_DIGITS = 14;
 /** The estimated memory of a change, apart from its key and values. */
 const CHANGE_BYTES = 200;
 /** A batch ends after a run, so runs are a fraction of its size. */
-const RUNS_PER_BATCH = 32;
+const RUNS_PER_BATCH = 8;
 
 function sortKeyOf(ts: number): Key {
   return ts.toString(16).padStart(TS_DIGITS, '0') as Key;

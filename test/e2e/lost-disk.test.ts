@@ -38,7 +38,8 @@ it('waits for the third node and reports why, then recovers all rows', async () 
   await lose();
   const waitsFor = await cluster.until('node 3 saying what it waits for', async () => {
     const text = (await cluster.status(3))?.waitsFor;
-    return text?.includes('lost data') === true ? text : undefined;
+    // Until node 2 has answered, the text names both other nodes.
+    return text?.includes('lost data') === true && !text.includes('nodes 1, 2') ? text : undefined;
   });
   expect(waitsFor).toMatch(
     /2 other voting members, and is waiting for node 1;.*quorate accept-loss/,

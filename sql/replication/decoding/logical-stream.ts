@@ -50,7 +50,7 @@ const PLUGINS: Readonly<Record<PluginName, (host: PluginHost) => Plugin>> = {
 };
 
 /** A busy stream pulls from each node at this interval. It trades lag for the cost of messages and heartbeats. */
-const PACE_MS = 12;
+const PACE_MS = 20;
 
 export class LogicalStream {
   readonly isBinary: boolean;

@@ -202,8 +202,8 @@ export class SubscriptionScheduler {
     log: RunnerPorts['log'],
   ): Promise<void> {
     const { signal } = this.#stopping;
-    if (this.#isDraining)
-      return this.#claims.release(oid, ({ token }) => token === seen?.token, signal);
+    const wasDraining = this.#isDraining;
+    if (wasDraining) return this.#claims.release(oid, ({ token }) => token === seen?.token, signal);
     const taken = await this.#claims.take(oid, seen, signal);
     // A drain that has begun meanwhile releases the claim at the next tick.
     if (taken === undefined || this.#isDraining) return;
