@@ -1,5 +1,5 @@
 /**
- * The definitions of subscriptions. As in PostgreSQL, all databases share one list. It is stored in the roles
+ * The definitions of subscriptions. All databases share one list. It is stored in the roles
  * descriptor, which every node caches, so a node learns of a subscription without polling. What changes while a
  * subscription runs is in separate rows (subscription-rows.ts).
  */

@@ -107,7 +107,7 @@ function changesEntries(isConsuming: boolean, isBinary: boolean): SetEntry[] {
       throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'slot name must not be null');
     const changes = ctx.slots.changes({
       name: slot,
-      // As in PostgreSQL, 0/0 and a count of 0 mean no limit.
+      // The position 0/0 and a count of 0 mean no limit.
       upTo: upTo === null || upTo === -LSN_BIAS ? undefined : upTo + LSN_BIAS,
       countMax: count === null || count === 0 ? Infinity : Math.max(1, count),
       options: pairsOf(options),

@@ -1,6 +1,6 @@
 /**
  * The row writers of a subscription's worker. They enforce constraints and maintain indexes like those of any
- * statement. As in PostgreSQL, statement-level triggers do not fire.
+ * statement. Statement-level triggers do not fire.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';

@@ -191,7 +191,7 @@ export class StreamApplier {
     return missingRows;
   }
 
-  /** As in PostgreSQL, it does not cascade. The publisher lists every published table that it has emptied. */
+  /** The truncate does not cascade. The publisher lists every published table that it has emptied. */
   *#truncate({ relations, commitLsn, restartsIdentity }: Truncation): Steps<void> {
     const { ctx } = this.#session;
     const names: string[] = [];

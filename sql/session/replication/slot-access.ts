@@ -11,7 +11,7 @@ import { initialSnapshot } from '../catalog/catalog-state.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 
-/** As in PostgreSQL, the attribute is not inherited, and gives access to the changes of all tables. */
+/** The REPLICATION attribute is not inherited, and gives access to the changes of all tables. */
 export function requireReplicationRole(
   roles: RolesDescriptor,
   { oid, isSuperuser }: CurrentUser,

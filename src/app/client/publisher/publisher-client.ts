@@ -90,7 +90,7 @@ export class PublisherClient implements Publishers {
     throw new PublisherError(CONNECTION_FAILURE, message, { hint });
   }
 
-  /** As in libpq, `allow` and `prefer` make a second attempt with the other kind of connection. */
+  /** The SSL modes `allow` and `prefer` make a second attempt with the other kind of connection. */
   async #connectTo(address: Address, login: Login): Promise<PublisherConnection> {
     const mode = address.host.startsWith('/') ? 'disable' : login.settings.sslMode;
     const first = { asksForTls: mode !== 'disable' && mode !== 'allow', isEncrypted: false };
