@@ -3,7 +3,12 @@
  * single log, so both derive from commit timestamps. An LSN is `timestamp * 1024 + offset`. It means the same in all
  * slots and at all nodes, and stays below 2^63, as Java clients need.
  */
-import { EPOCH_UNIX_MS, TICKS_PER_MS, type Timestamp } from '../../src/base/timestamp.ts';
+import {
+  EPOCH_UNIX_MS,
+  POSTGRES_EPOCH_UNIX_MS,
+  TICKS_PER_MS,
+  type Timestamp,
+} from '../../src/base/timestamp.ts';
 
 /** The positions within one timestamp. The gaps absorb clients that acknowledge `lsn + 1`. */
 export const LSN_OFFSET = {
@@ -21,7 +26,6 @@ const ROW_OFFSETS = 1000;
 const TICKS_PER_HALF = 2 ** 32 / OFFSETS;
 /** PostgreSQL reserves the lower transaction ids. */
 const FIRST_XID = 3;
-const POSTGRES_EPOCH_UNIX_MS = 946_684_800_000;
 
 /** Without an offset, returns the position that confirms all commits at or below `ts`, and no others. */
 export function lsnOf(ts: Timestamp, offset: number = LSN_OFFSET.end): bigint {

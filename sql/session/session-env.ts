@@ -3,7 +3,7 @@
  * virtual ones.
  */
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../src/base/timestamp.ts';
+import { EPOCH_UNIX_MS, POSTGRES_EPOCH_UNIX_MS, TICKS_PER_MS } from '../../src/base/timestamp.ts';
 import type { Counters } from '../../src/base/counters.ts';
 
 export interface SessionTimer {
@@ -32,11 +32,9 @@ export interface SessionEnv {
   readonly counters: Counters;
 }
 
-const UNIX_2000_MS = 946684800000;
-
 /** Converts Unix milliseconds to microseconds since 2000-01-01 UTC, the representation of SQL timestamps. */
 export function microsOf(wallMs: number): bigint {
-  return BigInt(Math.floor((wallMs - UNIX_2000_MS) * 1000));
+  return BigInt(Math.floor((wallMs - POSTGRES_EPOCH_UNIX_MS) * 1000));
 }
 
 /** The epoch of the cluster's clock. */

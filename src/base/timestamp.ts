@@ -9,6 +9,8 @@ export type Timestamp = number & { readonly [brand]: 'Timestamp' };
 
 /** 2025-01-01T00:00:00Z in Unix milliseconds. */
 export const EPOCH_UNIX_MS = 1735689600000;
+/** 2000-01-01T00:00:00Z, from which PostgreSQL counts time, in Unix milliseconds. */
+export const POSTGRES_EPOCH_UNIX_MS = 946_684_800_000;
 export const TICKS_PER_MS = 4096;
 export const TS_ZERO = 0 as Timestamp;
 /** Greater than every real timestamp. This is the highest 53-bit integer. */

@@ -9,13 +9,13 @@ import { must } from '../../../src/base/assert.ts';
 import { untilAborted } from '../../../src/base/cancellation.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
+import { POSTGRES_EPOCH_UNIX_MS } from '../../../src/base/timestamp.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { putRow } from '../native-rows.ts';
 import { isLive, leaseDenied, mayUse, readLease, type Lease } from './lease-rows.ts';
 import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
 
 const RENEWAL_BATCH_MAX = 1000;
-const UNIX_2000_MS = 946_684_800_000;
 
 interface Renewal {
   readonly id: bigint;
@@ -86,7 +86,9 @@ export class RenewalBatcher {
   ): Steps<(Lease | undefined)[]> {
     const keys = batch.map(({ id }) => leases.primaryKey([id]));
     const values = yield* wait(txn.getMany(keys, leases.fence));
-    const now = BigInt(Math.floor((this.#ports.env.clock.wallMs() - UNIX_2000_MS) * 1000));
+    const now = BigInt(
+      Math.floor((this.#ports.env.clock.wallMs() - POSTGRES_EPOCH_UNIX_MS) * 1000),
+    );
     const found = values.map((value, i) => {
       const lease = value && readLease(leases, { key: must(keys[i]), value });
       return lease !== undefined && isLive(leases, lease) ? lease : undefined;

@@ -65,6 +65,14 @@ export function quoteIdentifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
+/**
+ * Quotes every name, and joins them with dots. Use it in statements for other servers and in replication commands,
+ * whose keywords differ.
+ */
+export function quoteAlways(...names: readonly string[]): string {
+  return names.map((name) => `"${name.replaceAll('"', '""')}"`).join('.');
+}
+
 export function quoteLiteral(value: string): string {
   return `'${value.replaceAll("'", "''")}'`;
 }

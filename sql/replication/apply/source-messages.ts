@@ -3,6 +3,7 @@
  * because their decoding depends on the local table at the time when the change is applied.
  */
 import { PublisherError } from '../../../src/base/publishers.ts';
+import { POSTGRES_EPOCH_UNIX_MS } from '../../../src/base/timestamp.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 
 /** A table of the publisher, as its latest Relation message described it. */
@@ -51,7 +52,6 @@ export type SourceMessage =
 /** The first byte of each value in a tuple. A length and the data follow `text` and `binary`. */
 export const VALUE_KIND = { null: 0x6e, unchanged: 0x75, text: 0x74, binary: 0x62 } as const;
 
-export const POSTGRES_EPOCH_UNIX_MS = 946_684_800_000;
 const NEW_TUPLE = 0x4e;
 const RESTART_IDENTITY = 2;
 

@@ -2,7 +2,7 @@
 import type { PublisherConnection } from '../../../src/base/publishers.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { quoteLiteral } from '../../parser/print/print.ts';
+import { quoteAlways, quoteLiteral } from '../../parser/print/print.ts';
 import { parseLsn } from '../lsn.ts';
 import { malformed } from './source-messages.ts';
 
@@ -87,18 +87,13 @@ export class SourceSnapshot {
     const where = filters.includes(null)
       ? ''
       : ` WHERE ${filters.map((each) => `(${each ?? ''})`).join(' OR ')}`;
-    const query = `SELECT ${columns.map(quoted).join(', ')} FROM ${relationOf(table)}${where}`;
+    const query = `SELECT ${columns.map((name) => quoteAlways(name)).join(', ')} FROM ${relationOf(table)}${where}`;
     return this.#connection.copyOut(`COPY (${query}) TO STDOUT`);
   }
 }
 
-/** Always quotes, because the publisher's keywords may differ from Quorate's. */
-export function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
-}
-
 function quotedName({ schema, name }: Named): string {
-  return `${quoted(schema)}.${quoted(name)}`;
+  return quoteAlways(schema, name);
 }
 
 /** The children of a table with plain inheritance are published under their own names. */

@@ -6,10 +6,11 @@
  */
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
 import type { ReplicationStream } from '../../../src/base/publishers.ts';
+import { POSTGRES_EPOCH_UNIX_MS } from '../../../src/base/timestamp.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import type { WorkerStatus } from '../subscriptions/worker-api.ts';
 import type { SourceChange, SourceMessage } from './source-messages.ts';
-import { malformed, POSTGRES_EPOCH_UNIX_MS, SourceParser, timeAt } from './source-messages.ts';
+import { malformed, SourceParser, timeAt } from './source-messages.ts';
 
 /** The worker reports this often, also while it is busy, so that the publisher does not end the connection. */
 const REPORT_MS = 500;

@@ -2,6 +2,7 @@
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { PUBLISHED_OPERATIONS, type Publishing } from '../../catalog/publications.ts';
+import { fullName } from '../../parser/names/relation-names.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -9,7 +10,7 @@ import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import { LSN_OFFSET, xidOf } from '../lsn.ts';
 import { OptionReader, publishWhole, type Plugin, type PluginHost } from './plugin.ts';
 import { perRelation, type Relation, type RelationChange } from './relation.ts';
-import { isUnquotedNumber, qualifiedName, withTypeSchema, type Print } from './value-printer.ts';
+import { isUnquotedNumber, withTypeSchema, type Print } from './value-printer.ts';
 
 /** These options change nothing, because Quorate has no empty transactions, origins or uncommitted changes to show. */
 const IGNORED = [
@@ -58,13 +59,13 @@ export class TestDecoding implements Plugin {
   }
 
   truncate(ts: Timestamp, offset: number, relations: readonly Relation[]): void {
-    const names = relations.map(({ table }) => qualifiedName(table)).join(', ');
+    const names = relations.map(({ table }) => fullName(table)).join(', ');
     this.#host.out.text(ts, offset, `table ${names}: TRUNCATE: (no-flags)`);
   }
 
   change(ts: Timestamp, offset: number, change: RelationChange): void {
     const { kind, relation, row, oldRelation, old } = change;
-    let text = `table ${qualifiedName(relation.table)}: ${kind.toUpperCase()}:`;
+    let text = `table ${fullName(relation.table)}: ${kind.toUpperCase()}:`;
     if (old !== undefined && row === undefined)
       text += relation.keys.length === 0 ? ' (no-tuple-data)' : this.#tuple(oldRelation, old, true);
     else if (old !== undefined && this.#host.printer.needsOldKey(change))

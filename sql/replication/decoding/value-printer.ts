@@ -51,10 +51,6 @@ export class ValuePrinter {
   }
 }
 
-export function qualifiedName({ schema, name }: { schema: string; name: string }): string {
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
-}
-
 /** Adds the schema to a type's name if the default search path does not find the type. */
 export function withTypeSchema(type: SqlType, name: string): string {
   const schema = userTypeName(namedPart(type))?.schema ?? 'pg_catalog';

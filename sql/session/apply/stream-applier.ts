@@ -12,13 +12,13 @@ import { wait } from '../../../src/base/steps.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { parseStatements } from '../../parser/parse.ts';
+import { quoteAlways } from '../../parser/print/print.ts';
 import type {
   RowChange,
   SourceChange,
   SourceRelation,
   Truncation,
 } from '../../replication/apply/source-messages.ts';
-import { quoted } from '../../replication/apply/source-snapshot.ts';
 import type { SourceStream, SourceTransaction } from '../../replication/apply/source-stream.ts';
 import { formatLsn } from '../../replication/lsn.ts';
 import type { SubscribedTable } from '../../replication/subscriptions/subscription-rows.ts';
@@ -198,9 +198,7 @@ export class StreamApplier {
     for (const relation of relations) {
       const table = yield* this.#targets.tableOf(relation);
       if (!this.#targets.receives(table, commitLsn)) continue;
-      names.push(
-        `${isPartitioned(table) ? '' : 'ONLY '}${quoted(table.schema)}.${quoted(table.name)}`,
-      );
+      names.push(`${isPartitioned(table) ? '' : 'ONLY '}${quoteAlways(table.schema, table.name)}`);
     }
     if (names.length === 0) return;
     const text = `TRUNCATE ${names.join(', ')}${restartsIdentity ? ' RESTART IDENTITY' : ''}`;

@@ -11,8 +11,8 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { quoteLiteral } from '../../parser/print/print.ts';
-import { quoted, SourceSnapshot } from '../../replication/apply/source-snapshot.ts';
+import { quoteAlways, quoteLiteral } from '../../parser/print/print.ts';
+import { SourceSnapshot } from '../../replication/apply/source-snapshot.ts';
 import { SourceStream } from '../../replication/apply/source-stream.ts';
 import { formatLsn, parseLsn } from '../../replication/lsn.ts';
 import type { SubscribedTable } from '../../replication/subscriptions/subscription-rows.ts';
@@ -161,11 +161,11 @@ class Worker {
     const { subscription, signal } = this.#run;
     const options = [
       "proto_version '1'",
-      `publication_names ${quoteLiteral(subscription.publications.map(quoted).join())}`,
+      `publication_names ${quoteLiteral(subscription.publications.map((name) => quoteAlways(name)).join())}`,
     ];
     if (subscription.isBinary && connection.version >= 14) options.push("binary 'true'");
     if (subscription.origin === 'none' && connection.version >= 16) options.push("origin 'none'");
-    const slot = quoted(must(subscription.slotName));
+    const slot = quoteAlways(must(subscription.slotName));
     const command = `START_REPLICATION SLOT ${slot} LOGICAL ${formatLsn(start)} (${options.join(', ')})`;
     for (let attempt = 1; ; attempt++) {
       try {

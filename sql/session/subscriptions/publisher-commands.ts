@@ -8,7 +8,7 @@ import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { RelationName } from '../../objects/subscription/subscription-changes.ts';
-import { quoteIdentifier, quoteLiteral } from '../../parser/print/print.ts';
+import { quoteAlways, quoteLiteral } from '../../parser/print/print.ts';
 import type { SharedState } from '../node/shared-state.ts';
 
 type Node = Pick<SharedState, 'publishers'>;
@@ -91,7 +91,7 @@ export class PublisherCommands {
   /** It has no time limit, because PostgreSQL waits for all open transactions that have written something. */
   async createSlot(name: string): Promise<void> {
     await this.query(
-      `CREATE_REPLICATION_SLOT ${quotedSlot(name)} LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
+      `CREATE_REPLICATION_SLOT ${quoteAlways(name)} LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
       `create replication slot "${name}"`,
       true,
     );
@@ -100,7 +100,7 @@ export class PublisherCommands {
   /** Waits for the slot's consumer to disconnect. */
   async dropSlot(name: string): Promise<void> {
     await this.query(
-      `DROP_REPLICATION_SLOT ${quotedSlot(name)} WAIT`,
+      `DROP_REPLICATION_SLOT ${quoteAlways(name)} WAIT`,
       `drop replication slot "${name}" on publisher`,
     );
   }
@@ -119,17 +119,8 @@ export function relationNameOf([schema, name]: PublisherRow): RelationName {
   return { schema: schema ?? '', name: name ?? '' };
 }
 
-export function qualifiedName({ schema, name }: RelationName): string {
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
-}
-
 function listOf(names: readonly string[]): string {
   return names.map(quoteLiteral).join(', ');
-}
-
-/** Replication commands have other keywords than SQL, so the name is always quoted. */
-function quotedSlot(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
 }
 
 function asSqlError(error: unknown, prefix = ''): unknown {

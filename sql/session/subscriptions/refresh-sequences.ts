@@ -9,11 +9,12 @@ import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { SqlError, serializationFailure } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { fullName } from '../../parser/names/relation-names.ts';
 import { withNewestCatalog } from '../catalog/table-lookup.ts';
 import { SequenceChanged } from '../sequences/sequence-allocator.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { PublisherCommands } from './publisher-commands.ts';
-import { qualifiedName, relationNameOf } from './publisher-commands.ts';
+import { relationNameOf } from './publisher-commands.ts';
 
 /** The number of sequences that one query reads, and that are set concurrently. */
 const BATCH_SIZE = 100;
@@ -32,10 +33,10 @@ export function* refreshSequences(ctx: SessionContext, publisher: PublisherComma
       'receive list of sequences from the publisher',
     ),
   );
-  const remote = new Set(names.map((row) => qualifiedName(relationNameOf(row))));
+  const remote = new Set(names.map((row) => fullName(relationNameOf(row))));
   const sequences = (yield* withNewestCatalog(ctx, (catalog) => catalog.all()))
     .filter((each) => each.kind === 'sequence')
-    .filter((each) => !isTemporary(each) && remote.has(qualifiedName(each)));
+    .filter((each) => !isTemporary(each) && remote.has(fullName(each)));
   const batches: NewValue[][] = [];
   for (let at = 0; at < sequences.length; at += BATCH_SIZE)
     batches.push(yield* wait(readValues(publisher, sequences.slice(at, at + BATCH_SIZE))));
@@ -52,7 +53,7 @@ async function readValues(
   sequences: readonly SequenceDescriptor[],
 ): Promise<NewValue[]> {
   const queries = sequences.map(
-    (each, i) => `SELECT ${i}, last_value, is_called FROM ${qualifiedName(each)}`,
+    (each, i) => `SELECT ${i}, last_value, is_called FROM ${fullName(each)}`,
   );
   const rows = await publisher.query(queries.join(' UNION ALL '), "read the publisher's sequences");
   return rows.map(([i, text, isCalled]) => {
@@ -62,7 +63,7 @@ async function readValues(
     if (min <= last && last <= max) return { descriptor, last, isCalled: isCalled === 't' };
     throw new SqlError(
       SQLSTATE.NUMERIC_VALUE_OUT_OF_RANGE,
-      `the publisher's value ${last} is out of bounds for sequence ${qualifiedName(descriptor)} (${min}..${max})`,
+      `the publisher's value ${last} is out of bounds for sequence ${fullName(descriptor)} (${min}..${max})`,
       { hint: 'Change its bounds with ALTER SEQUENCE. No sequence has been set.' },
     );
   });
@@ -76,6 +77,6 @@ async function setValue(
     await shared.sequences.setValue({ descriptor, isOwn: false }, last, isCalled);
   } catch (error) {
     if (!(error instanceof SequenceChanged)) throw error;
-    throw serializationFailure(`Sequence ${qualifiedName(descriptor)} was changed concurrently.`);
+    throw serializationFailure(`Sequence ${fullName(descriptor)} was changed concurrently.`);
   }
 }

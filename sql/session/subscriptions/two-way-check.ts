@@ -8,6 +8,7 @@ import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { RelationName } from '../../objects/subscription/subscription-changes.ts';
+import { fullName } from '../../parser/names/relation-names.ts';
 import { quoteIdentifier, quoteLiteral } from '../../parser/print/print.ts';
 import { lsnOf, parseLsn } from '../../replication/lsn.ts';
 import type { Slot } from '../../replication/slots/slot-rows.ts';
@@ -20,7 +21,7 @@ import { SubscriptionStopped } from '../../replication/subscriptions/worker-api.
 import { knownRoles } from '../login/login.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import { pause } from './pause.ts';
-import { PublisherCommands, qualifiedName, relationNameOf } from './publisher-commands.ts';
+import { PublisherCommands, relationNameOf } from './publisher-commands.ts';
 
 /** The interval at which a running subscription looks for new consumers of the database's slots. */
 const WATCH_MS = 3000;
@@ -64,16 +65,16 @@ export async function twoWayError(
         return [];
       throw error;
     });
-  const subscribed = new Set(tables.map(qualifiedName));
+  const subscribed = new Set(tables.map(fullName));
   for (const row of rows) {
     const [, , name, slotName, received] = row;
     const table = relationNameOf(row);
     const slot = slots.find((each) => each.name === slotName);
-    if (slot === undefined || !subscribed.has(qualifiedName(table))) continue;
+    if (slot === undefined || !subscribed.has(fullName(table))) continue;
     // A slot of that name on a third server shows by its positions, which are far below those of Quorate.
     const lsn = parseLsn(received ?? '') ?? 0n;
     if (lsn > 0n && lsn < lsnOf(slot.createdTs, 0)) continue;
-    const message = `cannot replicate table ${qualifiedName(table)} in both directions`;
+    const message = `cannot replicate table ${fullName(table)} in both directions`;
     return new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message, {
       schema: table.schema,
       table: table.name,

@@ -1,9 +1,9 @@
 /** The `wal2json` plugin. It selects tables by name, and hands their changes to one of its two formats. */
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { fullName } from '../../../parser/names/relation-names.ts';
 import type { Plugin, PluginHost } from '../plugin.ts';
 import { publishWhole } from '../plugin.ts';
 import type { Relation, RelationChange } from '../relation.ts';
-import { qualifiedName } from '../value-printer.ts';
 import { Format1 } from './format-1.ts';
 import { Format2 } from './format-2.ts';
 import { readOptions } from './options.ts';
@@ -26,7 +26,7 @@ export function wal2json(host: PluginHost): Plugin {
       if (old === undefined || relation.keys.length > 0) format.change(ts, offset, change);
       else if (!warned.has(relation)) {
         warned.add(relation);
-        const name = qualifiedName(relation.table);
+        const name = fullName(relation.table);
         host.warn(
           `updates and deletes of table ${name} are skipped, because it has no replica identity`,
         );

@@ -2,11 +2,14 @@
  * The replication in one direction: a publication and a slot at the publisher, and a subscription at the subscriber.
  * All three have the same name. Either server can have either part, and every change here can be repeated.
  */
+import { fullName } from '../../../../sql/parser/names/relation-names.ts';
 import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
+import { parseLsn } from '../../../../sql/replication/lsn.ts';
+import { must } from '../../../base/assert.ts';
 import type { Migration } from './migration.ts';
 import { waitUntil } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
-import { listTables, qualifiedName } from './relations.ts';
+import { listTables } from './relations.ts';
 import type { Server, ServerName } from './server.ts';
 import { MigrationError, StatementError } from './server.ts';
 
@@ -172,12 +175,13 @@ export class Link {
 
   /** Returns each table's letter in `pg_subscription_rel`: `i` if it waits, `r` if it is copied. */
   async tableStates(): Promise<Map<string, string>> {
-    const rows = await this.subscriber.rows<'nspname' | 'relname' | 'srsubstate'>(
-      `SELECT nspname, relname, srsubstate FROM pg_subscription_rel JOIN pg_subscription s ON s.oid = srsubid
+    const rows = await this.subscriber.rows<'schema' | 'name' | 'srsubstate'>(
+      `SELECT nspname AS schema, relname AS name, srsubstate
+       FROM pg_subscription_rel JOIN pg_subscription s ON s.oid = srsubid
          JOIN pg_class c ON c.oid = srrelid JOIN pg_namespace n ON n.oid = relnamespace
        WHERE subname = '${this.name}' ORDER BY nspname, relname`,
     );
-    return new Map(rows.map((row) => [qualifiedName(row.nspname, row.relname), row.srsubstate]));
+    return new Map(rows.map((row) => [fullName(row), row.srsubstate]));
   }
 
   /** Waits until the subscriber has every transaction that was committed before this call. Returns their position. */
@@ -242,14 +246,9 @@ export class Link {
 }
 
 export function hasApplied({ applied_lsn: applied }: LinkStatus, position: string): boolean {
-  return applied !== '' && parseLsn(applied) >= parseLsn(position);
+  return applied !== '' && must(parseLsn(applied)) >= must(parseLsn(position));
 }
 
 export function describeLag({ lag_seconds: lag }: LinkStatus): string {
   return lag === '' ? 'the lag is unknown' : `the lag is ${Math.max(0, Number(lag)).toFixed(1)} s`;
-}
-
-function parseLsn(text: string): bigint {
-  const [high, low] = text.split('/');
-  return (BigInt(`0x${high}`) << 32n) + BigInt(`0x${low}`);
 }

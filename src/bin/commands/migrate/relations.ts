@@ -1,8 +1,9 @@
 /** Lists the application's tables, sequences and materialized views. The queries work in PostgreSQL and in Quorate. */
-import { quoteIdentifier, quoteLiteral } from '../../../../sql/parser/print/print.ts';
+import { fullName } from '../../../../sql/parser/names/relation-names.ts';
+import { quoteAlways, quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import { RECORD_SCHEMA } from './record.ts';
 import type { Queries } from './server.ts';
-import { MigrationError, quoted } from './server.ts';
+import { MigrationError } from './server.ts';
 
 /** A condition on the row `n` of `pg_namespace`. */
 export const IS_USER_SCHEMA = `n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', '${RECORD_SCHEMA}')`;
@@ -28,10 +29,6 @@ export interface Column {
   readonly isKey: boolean;
 }
 
-export function qualifiedName(schema: string, name: string): string {
-  return `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`;
-}
-
 /** `condition` is on the row `c` of `pg_class`. The members of extensions are left out. */
 export async function listRelations(server: Queries, condition: string): Promise<Relation[]> {
   const rows = await server.rows<'oid' | 'nspname' | 'relname' | 'reltuples'>(
@@ -42,8 +39,8 @@ export async function listRelations(server: Queries, condition: string): Promise
   );
   return rows.map(({ oid, nspname, relname, reltuples }) => ({
     oid,
-    name: qualifiedName(nspname, relname),
-    sql: quoted(nspname, relname),
+    name: fullName({ schema: nspname, name: relname }),
+    sql: quoteAlways(nspname, relname),
     estimatedRows: Math.max(0, Number(reltuples)),
   }));
 }

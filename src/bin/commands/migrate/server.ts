@@ -230,8 +230,3 @@ export class Server extends Queries {
     return client;
   }
 }
-
-/** Quotes every name, because the keywords differ between the versions of PostgreSQL. */
-export function quoted(...names: readonly string[]): string {
-  return names.map((name) => `"${name.replaceAll('"', '""')}"`).join('.');
-}

@@ -2,12 +2,12 @@
  * Keeps a database from being written by accident. New sessions become read-only by default, and older ones are
  * terminated. A session can still override the default, as the command's own do. Replication is not affected.
  */
-import { quoteIdentifier } from '../../../../sql/parser/print/print.ts';
+import { quoteAlways, quoteIdentifier } from '../../../../sql/parser/print/print.ts';
 import type { Finding } from './check/findings.ts';
 import { problem } from './check/findings.ts';
 import { waitUntil } from './migration.ts';
 import type { Server } from './server.ts';
-import { APPLICATION_NAME, MigrationError, quoted } from './server.ts';
+import { APPLICATION_NAME, MigrationError } from './server.ts';
 
 export const READ_ONLY_SETTING = 'default_transaction_read_only';
 
@@ -59,7 +59,7 @@ export async function checkWriteFence(server: Server): Promise<Finding[]> {
 /** Resolves when no session that was writable is left. Returns the time since which new sessions are read-only. */
 export async function forbidWrites(server: Server, signal: AbortSignal): Promise<string> {
   await server.run(
-    `ALTER DATABASE ${quoted(await server.databaseName())} SET ${READ_ONLY_SETTING} = on`,
+    `ALTER DATABASE ${quoteAlways(await server.databaseName())} SET ${READ_ONLY_SETTING} = on`,
   );
   const since = await now(server);
   await terminateSessionsBefore(server, since, signal);
@@ -94,7 +94,7 @@ export async function terminateSessionsBefore(
 export async function allowWrites(server: Server): Promise<void> {
   if (!(await isReadOnly(server))) return;
   await server.run(
-    `ALTER DATABASE ${quoted(await server.databaseName())} RESET ${READ_ONLY_SETTING}`,
+    `ALTER DATABASE ${quoteAlways(await server.databaseName())} RESET ${READ_ONLY_SETTING}`,
   );
   const since = await now(server);
   // A role that may not terminate a session must not keep the database from being used.

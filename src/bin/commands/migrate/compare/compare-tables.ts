@@ -1,10 +1,9 @@
 /** Compares the rows of tables in two snapshots, one in each database. */
-import { quoteLiteral } from '../../../../../sql/parser/print/print.ts';
+import { quoteAlways, quoteLiteral } from '../../../../../sql/parser/print/print.ts';
 import type { Migration } from '../migration.ts';
 import { counted, listed } from '../migration.ts';
 import type { Table } from '../relations.ts';
 import type { ServerName, Session } from '../server.ts';
-import { quoted } from '../server.ts';
 import { BUCKET_COUNT, Checksum, bucketOf, digestOf, splitRows } from './checksum.ts';
 
 /** A table with more rows is not read again to find the rows that differ. */
@@ -79,7 +78,7 @@ async function readBoth(
   { sql, columns }: Table,
   onRow: (row: Buffer, server: ServerName) => void,
 ): Promise<void> {
-  const copy = `COPY (SELECT ${columns.map(({ name }) => quoted(name)).join()} FROM ONLY ${sql}) TO STDOUT`;
+  const copy = `COPY (SELECT ${columns.map(({ name }) => quoteAlways(name)).join()} FROM ONLY ${sql}) TO STDOUT`;
   await Promise.all(
     [postgres, quorate].map((session) =>
       session.copyOut(

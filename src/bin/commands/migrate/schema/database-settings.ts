@@ -1,10 +1,13 @@
 /** Copies what pg_dump leaves out: the owner, privileges and settings of the database, and the settings of roles. */
-import { quoteIdentifier, quoteLiteral } from '../../../../../sql/parser/print/print.ts';
+import {
+  quoteAlways,
+  quoteIdentifier,
+  quoteLiteral,
+} from '../../../../../sql/parser/print/print.ts';
 import type { Finding } from '../check/findings.ts';
 import { warning } from '../check/findings.ts';
 import type { Migration } from '../migration.ts';
 import type { Queries, Server } from '../server.ts';
-import { quoted } from '../server.ts';
 import { READ_ONLY_SETTING } from '../write-fence.ts';
 import { attempt } from './load-schema.ts';
 
@@ -24,7 +27,7 @@ export async function copyDatabaseSettings(
   transaction: Queries,
   createdRoles: readonly string[],
 ): Promise<Finding[]> {
-  const database = quoted(await quorate.databaseName());
+  const database = quoteAlways(await quorate.databaseName());
   const findings: Finding[] = [];
   const copy = async (object: string, statements: readonly string[]): Promise<void> => {
     const error = await attempt(transaction, statements);
@@ -46,10 +49,10 @@ export async function copyDatabaseSettings(
     // An earlier cut-over has left this setting behind.
     if (role === '' && name === READ_ONLY_SETTING) continue;
     const scope = isGlobal === 't' ? '' : ` IN DATABASE ${database}`;
-    const owner = role === '' ? `DATABASE ${database}` : `ROLE ${quoted(role)}${scope}`;
+    const owner = role === '' ? `DATABASE ${database}` : `ROLE ${quoteAlways(role)}${scope}`;
     await copy(
       `setting ${name} of ${role === '' ? 'the database' : `role ${quoteIdentifier(role)}`}`,
-      [`ALTER ${owner} SET ${quoted(...name.split('.'))} TO ${valueOf(name, value)}`],
+      [`ALTER ${owner} SET ${quoteAlways(...name.split('.'))} TO ${valueOf(name, value)}`],
     );
   }
   return findings;
@@ -67,11 +70,11 @@ async function privilegesOf(postgres: Queries, database: string): Promise<string
     "SELECT has_schema_privilege('public', oid, 'CREATE') FROM pg_namespace WHERE nspname = 'public'",
   );
   return [
-    `ALTER DATABASE ${database} OWNER TO ${quoted(owner)}`,
+    `ALTER DATABASE ${database} OWNER TO ${quoteAlways(owner)}`,
     ...(grants.length === 0 ? [] : [`REVOKE ALL ON DATABASE ${database} FROM PUBLIC`]),
     ...grants.map(
       ({ rolname, privilege_type: privilege, is_grantable: isGrantable }) =>
-        `GRANT ${privilege} ON DATABASE ${database} TO ${rolname === '' ? 'PUBLIC' : quoted(rolname)}` +
+        `GRANT ${privilege} ON DATABASE ${database} TO ${rolname === '' ? 'PUBLIC' : quoteAlways(rolname)}` +
         (isGrantable === 't' ? ' WITH GRANT OPTION' : ''),
     ),
     ...(isOpen === 't' ? ['GRANT CREATE ON SCHEMA public TO PUBLIC'] : []),

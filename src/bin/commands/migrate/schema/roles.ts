@@ -1,9 +1,13 @@
 /** Copies the roles that the database needs, in an open transaction. A role that exists in Quorate is not changed. */
-import { quoteIdentifier, quoteLiteral } from '../../../../../sql/parser/print/print.ts';
+import {
+  quoteAlways,
+  quoteIdentifier,
+  quoteLiteral,
+} from '../../../../../sql/parser/print/print.ts';
 import type { Finding } from '../check/findings.ts';
 import { problem, warning } from '../check/findings.ts';
 import type { Queries } from '../server.ts';
-import { APPLICATION_NAME, quoted } from '../server.ts';
+import { APPLICATION_NAME } from '../server.ts';
 import { attempt } from './load-schema.ts';
 
 const ATTRIBUTES = {
@@ -84,7 +88,7 @@ function createRole(role: Role, verifier: string | undefined): string {
     role[column as keyof Role] === 't' ? word : `NO${word}`,
   );
   return [
-    `CREATE ROLE ${quoted(role.rolname)}`,
+    `CREATE ROLE ${quoteAlways(role.rolname)}`,
     ...attributes,
     `CONNECTION LIMIT ${role.rolconnlimit}`,
     ...(role.rolvaliduntil === '' ? [] : [`VALID UNTIL ${quoteLiteral(role.rolvaliduntil)}`]),
@@ -131,10 +135,10 @@ async function copyMemberships(
        AND NOT to_jsonb(m) @> '{"inherit_option": false, "set_option": false}' GROUP BY 1, 2 ORDER BY 1, 2`,
   );
   const present = await transaction.rows<'role' | 'member'>(`${memberships} GROUP BY 1, 2`);
-  const isPresent = new Set(present.map(({ role, member }) => quoted(role, member)));
+  const isPresent = new Set(present.map(({ role, member }) => quoteAlways(role, member)));
   const findings: Finding[] = [];
   for (const { role, member, is_admin: isAdmin } of wanted) {
-    if (isPresent.has(quoted(role, member))) continue;
+    if (isPresent.has(quoteAlways(role, member))) continue;
     const [group, user] = [quoteIdentifier(role), quoteIdentifier(member)];
     const object = `membership of ${user} in ${group}`;
     const grant = `GRANT ${group} TO ${user}${isAdmin === 't' ? ' WITH ADMIN OPTION' : ''}`;
