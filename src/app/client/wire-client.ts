@@ -122,7 +122,8 @@ export class WireClient {
   cancel(): Promise<void> {
     return withSocket(this.options, (socket) => {
       socket.on('error', () => socket.destroy());
-      socket.resume().end(serialize.cancel(this.processId, this.secretKey));
+      // A server that has stopped answering must not keep the process from exiting.
+      socket.resume().end(serialize.cancel(this.processId, this.secretKey), () => socket.unref());
       return Promise.resolve();
     });
   }

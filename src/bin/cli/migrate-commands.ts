@@ -106,7 +106,8 @@ export const MIGRATE: CommandDefinition = {
     command({
       name: 'status',
       summary: 'Show the phase, the progress and the lag',
-      details: 'The exit code is 1 if replication is not running, or if the schema has changed.',
+      details:
+        'The exit code is 1 if replication is not running, the schema has changed, or a write after the cut-over was found.',
       operands: SOURCE,
       examples: [`migrate status ${URL}`],
       run: async ({ flags, operands: [url = ''] }) =>
@@ -115,6 +116,7 @@ export const MIGRATE: CommandDefinition = {
     command({
       name: 'verify',
       summary: 'Compare checksums while PostgreSQL is being written',
+      details: 'The exit code is 1 if a table differs or could not be compared.',
       operands: SOURCE,
       examples: [`migrate verify ${URL}`],
       run: async ({ flags, operands: [url = ''] }) =>

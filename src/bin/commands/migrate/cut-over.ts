@@ -9,16 +9,18 @@
 import { randomUUID } from 'node:crypto';
 import { formatFindings, hasProblem } from './check/findings.ts';
 import { checkPublishing } from './check/table-checks.ts';
+import type { Comparison } from './compare/compare-tables.ts';
 import { compareTables, describeComparison } from './compare/compare-tables.ts';
 import { withSessions } from './compare/snapshots.ts';
 import { verify } from './compare/verify.ts';
 import { runHook } from './hooks.ts';
+import { lateWriteError, saveWriteCounts } from './late-writes.ts';
 import { Link } from './link.ts';
 import { refreshMaterializedViews } from './materialized-views.ts';
 import type { Migration } from './migration.ts';
-import { listed } from './migration.ts';
+import { answerFrom, listed, withTimeLimit } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
-import { replaceRecord, saveRecord } from './record.ts';
+import { overtaken, replaceRecord, updateRecord } from './record.ts';
 import { listTables, namesOf } from './relations.ts';
 import {
   requireSameTables,
@@ -27,18 +29,19 @@ import {
   takeFingerprint,
 } from './schema/fingerprint.ts';
 import type { ServerName } from './server.ts';
-import { MigrationError, StatementError } from './server.ts';
+import { MigrationError, StatementError, explained } from './server.ts';
 import { awaitCopy } from './start.ts';
 import { commandToReach, describePhase } from './status.ts';
+import type { UndoOptions } from './undo.ts';
+import { revoke, undo, undoAfter } from './undo.ts';
 import { allowWrites, checkWriteFence } from './write-fence.ts';
 import type { PauseOptions } from './write-pause.ts';
 import { WritePause } from './write-pause.ts';
 
-export interface CutOverOptions extends PauseOptions {
+export interface CutOverOptions extends PauseOptions, UndoOptions {
   readonly to: ServerName;
   readonly isUndo: boolean;
   readonly onSwitch: string | undefined;
-  readonly onAbort: string | undefined;
 }
 
 /** The pause begins once catching up has taken no more than this share of the timeout. */
@@ -53,10 +56,7 @@ export async function cutOver(
   const { to } = options;
   let record = found;
   if (record.phase === 'switching' && record.primary !== to) {
-    // The earlier run may only have lost its lock. It must not decide after the primary is open again.
-    const revoked = { ...record, attempt: undefined };
-    if (!(await replaceRecord(migration.quorate, record, revoked))) throw overtaken();
-    record = await undo(migration, revoked, options);
+    record = await undo(migration, await revoke(migration, record), options);
     migration.print(`Undid an interrupted cut-over. ${describePhase(record)}`);
     if (options.isUndo) return;
   } else if (options.isUndo) {
@@ -91,35 +91,38 @@ async function switchOver(
   const pause = await WritePause.prepare(migration, link, options);
 
   await withSessions(migration, async (snapshots) => {
-    const compare = async (): Promise<boolean> => {
+    const compare = async (): Promise<Comparison> => {
       const comparison = await compareTables(migration, snapshots, tables);
       migration.print(describeComparison(comparison));
-      return comparison.mismatches.length === 0;
+      return comparison;
     };
     await prepare(migration, link, options);
-    const switching = await saveRecord(quorate, {
-      ...record,
+    const switching = await updateRecord(quorate, record, {
       phase: 'switching',
       attempt: randomUUID(),
     });
     let stoppedAt: string;
     try {
       stoppedAt = await pause.stopWrites(snapshots);
-      if (options.checksums === 'during' && !(await compare())) {
-        throw new MigrationError('the checksums differ.');
+      if (options.checksums === 'during') {
+        const { mismatches, unreadable } = await compare();
+        if (mismatches.length > 0) throw new MigrationError('the checksums differ.');
+        if (unreadable.length > 0) throw new MigrationError('some tables were not compared.');
+        await pause.requireNoWritesAfter(stoppedAt, migration.signal);
       }
       migration.signal.throwIfAborted();
     } catch (error) {
-      throw await undoAfter(error, migration, record, options);
+      throw await undoAfter(error, migration, switching, options);
     }
     const switched = await decide(migration, switching, stoppedAt, options);
+    if (switched === undefined) throw await undoAfter(overtaken(), migration, switching, options);
     let failure = await announce(migration, switched, options);
     migration.print(`The write pause took ${pause.elapsed}.`);
     try {
       failure = (await complete(migration, switched)) ?? failure;
       if (switched.replicatesBack)
         failure = (await awaitFollower(migration, link.reverse)) ?? failure;
-      if (options.checksums === 'after' && !(await compare())) {
+      if (options.checksums === 'after' && (await compare()).mismatches.length > 0) {
         throw new MigrationError('the checksums at the moment of the cut-over differ.');
       }
     } catch (error) {
@@ -202,32 +205,26 @@ async function prepare(migration: Migration, link: Link, options: CutOverOptions
   }
 }
 
+/** Returns undefined if another run has revoked this one's attempt. */
 async function decide(
   migration: Migration,
   record: MigrationRecord,
   stoppedAt: string,
   { to, replicatesBack }: CutOverOptions,
-): Promise<MigrationRecord> {
+): Promise<MigrationRecord | undefined> {
   const changes = { phase: 'switched', primary: to, replicatesBack, stoppedAt } as const;
   const switched = { ...record, ...changes, attempt: undefined };
-  const isDecided = await replaceRecord(migration.quorate, record, switched).catch(
-    (error: unknown) => {
-      // The update may have committed, so the old primary cannot be opened again without reading the record.
-      throw explained(
-        error,
-        `It is unknown whether the cut-over was recorded, and ${record.primary} stays read-only. ` +
-          `Keep the application paused, and run ${commandToReach(to)} again.`,
-      );
-    },
-  );
-  if (!isDecided) throw overtaken();
-  return switched;
-}
-
-function overtaken(): MigrationError {
-  return new MigrationError(
-    'another "quorate migrate" has changed the migration meanwhile. See "quorate migrate status".',
-  );
+  const isDecided = await withTimeLimit(migration, answerFrom('Quorate'), () =>
+    replaceRecord(migration.quorate, record, switched),
+  ).catch((error: unknown) => {
+    // The update may have committed, so the old primary cannot be opened again without reading the record.
+    throw explained(
+      error,
+      `It is unknown whether the cut-over was recorded, and ${record.primary} stays read-only. ` +
+        `Keep the application paused, and run ${commandToReach(to)} again.`,
+    );
+  });
+  return isDecided ? switched : undefined;
 }
 
 /** Opens the new primary to the application. Returns an error of `--on-switch`, so that the later steps still run. */
@@ -236,9 +233,12 @@ async function announce(
   record: MigrationRecord,
   { to, onSwitch }: CutOverOptions,
 ): Promise<Error | undefined> {
-  await allowWrites(new Link(migration, record).publisher).catch((error: unknown) => {
-    throw explained(error, `${to} may still be read-only. ${describePhase(record)}`);
-  });
+  const { publisher } = new Link(migration, record);
+  await withTimeLimit(migration, answerFrom(to), () => allowWrites(publisher)).catch(
+    (error: unknown) => {
+      throw explained(error, `${to} may still be read-only. ${describePhase(record)}`);
+    },
+  );
   migration.print(`Point the application at ${to} now.`);
   return runHook('--on-switch', onSwitch).then(
     () => undefined,
@@ -265,60 +265,20 @@ async function awaitFollower(migration: Migration, link: Link): Promise<Error | 
 /** Returns an error if the former primary has been written since the pause, so that the later steps still run. */
 async function complete(migration: Migration, record: MigrationRecord): Promise<Error | undefined> {
   const link = new Link(migration, record);
-  const wasWritten = await link.reverse.hasChangesAfter(record.stoppedAt ?? '', migration.signal);
+  const former = link.subscriber.name;
+  await saveWriteCounts(migration, record);
+  const failure = await link.reverse.hasChangesAfter(record.stoppedAt ?? '', migration.signal).then(
+    (wasWritten) =>
+      wasWritten ? lateWriteError(`${former} after the pause`, record.primary) : undefined,
+    (error: unknown) => {
+      // A slot that was invalidated during a long interruption must not block the cut-over forever.
+      if ((error as MigrationError).code !== '55000') throw error;
+      return explained(error, `It is unknown whether ${former} was written after the pause.`);
+    },
+  );
   await link.reverse.remove();
   if (record.replicatesBack) await link.resume();
   const phase = record.replicatesBack ? 'replicating' : 'detached';
-  await saveRecord(migration.quorate, {
-    ...record,
-    phase,
-    isVerified: false,
-    stoppedAt: undefined,
-  });
-  if (!wasWritten) return undefined;
-  return new MigrationError(
-    `a client has overridden the read-only default and written to ${link.subscriber.name} after the pause. ` +
-      `Those changes may be missing in ${record.primary}. Point that client at ${record.primary}, and repeat them there.`,
-  );
-}
-
-/** Returns to the state before a cut-over that is not decided. The application continues first. */
-async function undo(
-  migration: Migration,
-  record: MigrationRecord,
-  { onAbort }: Pick<CutOverOptions, 'onAbort'>,
-): Promise<MigrationRecord> {
-  const link = new Link(migration, record);
-  await allowWrites(link.publisher);
-  migration.print(`${record.primary} is writable.`);
-  await runHook('--on-abort', onAbort).catch((error: unknown) => {
-    migration.print(`${(error as Error).message} Check that the application is not paused.`);
-  });
-  await link.reverse.remove();
-  await link.resume();
-  return saveRecord(migration.quorate, { ...record, phase: 'replicating' });
-}
-
-async function undoAfter(
-  error: unknown,
-  migration: Migration,
-  record: MigrationRecord,
-  options: CutOverOptions,
-): Promise<Error> {
-  try {
-    return explained(
-      error,
-      `The cut-over was undone. ${describePhase(await undo(migration, record, options))}`,
-    );
-  } catch (second) {
-    const state = describePhase({ ...record, phase: 'switching' });
-    return explained(
-      error,
-      `Undoing the cut-over failed too: ${(second as Error).message}\n${state}`,
-    );
-  }
-}
-
-function explained(error: unknown, explanation: string): MigrationError {
-  return new MigrationError(`${(error as Error).message}\n${explanation}`);
+  await updateRecord(migration.quorate, record, { phase, isVerified: false, stoppedAt: undefined });
+  return failure;
 }

@@ -122,12 +122,17 @@ export class Link {
     await this.#useSlot('SELECT pg_drop_replication_slot(slot_name)', new AbortController().signal);
   }
 
-  /** Whether a published row has changed after a position of `catchUp`. The subscription must be disabled. */
+  /**
+   * Whether a change to a published row was committed after a position of `catchUp`. The subscription must be disabled.
+   * The change itself can have an earlier position than its commit.
+   */
   async hasChangesAfter(position: string, signal: AbortSignal): Promise<boolean> {
+    await this.#flushedPosition();
     const options = `'proto_version', '1', 'publication_names', '${this.name}'`;
     const found = await this.#useSlot(
       `SELECT EXISTS (SELECT FROM pg_logical_slot_peek_binary_changes(slot_name, NULL, NULL, ${options})
-         WHERE lsn > '${position}' AND chr(get_byte(data, 0)) IN ('I', 'U', 'D', 'T'))`,
+         GROUP BY xid::text
+         HAVING bool_or(lsn > '${position}') AND bool_or(chr(get_byte(data, 0)) IN ('I', 'U', 'D', 'T')))`,
       signal,
     );
     return found === 't';
@@ -186,17 +191,23 @@ export class Link {
 
   /** Waits until the subscriber has every transaction that was committed before this call. Returns their position. */
   async catchUp(signal: AbortSignal): Promise<string> {
+    const position = await this.#flushedPosition();
+    await this.waitFor(signal, (status) => {
+      this.#migration.progress.showText(`Catching up: ${describeLag(status)}`);
+      return hasApplied(status, position);
+    });
+    return position;
+  }
+
+  /** Returns a position of the publisher after all its commits. A slot can read up to it. */
+  async #flushedPosition(): Promise<string> {
     // The message's commit flushes the WAL, including the transactions that ran with `synchronous_commit = off`.
     const position = await this.publisher.value(
       this.publisher.name === 'Quorate'
         ? 'SELECT pg_current_wal_lsn()'
         : `SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, '${this.name}', '')`,
     );
-    await this.waitFor(signal, (status) => {
-      this.#migration.progress.showText(`Catching up: ${describeLag(status)}`);
-      return hasApplied(status, position ?? '');
-    });
-    return position ?? '';
+    return must(position);
   }
 
   /** Polls the subscription, and throws if it has stopped. */

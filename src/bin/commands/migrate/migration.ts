@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProgressLine } from '../../../app/import/progress-line.ts';
 import type { Server, ServerName } from './server.ts';
+import { MigrationError } from './server.ts';
 
 export interface Migration {
   readonly postgres: Server;
@@ -32,6 +33,47 @@ export async function waitUntil(
     if (await isDone(waitedMs)) return;
     await sleep(Math.min(POLL_MAX_MS, POLL_MIN_MS + waitedMs / 10));
   }
+}
+
+export interface TimeLimit {
+  readonly ms: number;
+  /** Returns the message for the moment at which the limit is reached. */
+  readonly describe: () => string;
+  /** Ends the work early. */
+  readonly signal?: AbortSignal;
+}
+
+/** Fails at the time limit even if a server does not answer. After any failure, both servers accept new queries. */
+export async function withTimeLimit<T>(
+  { postgres, quorate }: Migration,
+  limit: TimeLimit,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const timeout = new AbortController();
+  const signal = AbortSignal.any([timeout.signal, limit.signal ?? []].flat());
+  signal.throwIfAborted();
+  const timer = setTimeout(() => timeout.abort(new MigrationError(limit.describe())), limit.ms);
+  const interrupt = (): void => {
+    for (const server of [postgres, quorate]) server.interrupt();
+  };
+  signal.addEventListener('abort', interrupt);
+  try {
+    return await work(signal);
+  } catch (error) {
+    // The other server may be running a concurrent query.
+    interrupt();
+    throw signal.aborted ? signal.reason : error;
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener('abort', interrupt);
+  }
+}
+
+const ANSWER_MAX_MS = 30_000;
+
+/** The time limit for the steps of a cut-over that `--timeout` and Ctrl-C must not interrupt. */
+export function answerFrom(server: string, ms = ANSWER_MAX_MS): TimeLimit {
+  return { ms, describe: () => `${server} has not answered for ${ms / 1000} seconds.` };
 }
 
 /** Formats a count with its noun, such as `1 table` or `1,200 rows`. */

@@ -1,6 +1,8 @@
 /**
  * The record of a migration, in a table of the Quorate database. It is created in the transaction that copies the
  * schema. One update of it decides a cut-over, so that a later run knows which database the application may write.
+ *
+ * A run loses its advisory lock without notice if its node fails. Every update therefore compares the stored record.
  */
 import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import type { Migration } from './migration.ts';
@@ -51,15 +53,24 @@ export async function createRecord(quorate: Queries, record: MigrationRecord): P
   await quorate.run(
     `CREATE SCHEMA ${RECORD_SCHEMA}; CREATE TABLE ${TABLE} (name text PRIMARY KEY, value text NOT NULL)`,
   );
-  await saveRecord(quorate, record);
+  await saveValue(quorate, 'migration', record);
 }
 
-export async function saveRecord(
+/** Returns the changed record. Throws if the stored one is no longer `expected`. */
+export async function updateRecord(
   quorate: Queries,
-  record: MigrationRecord,
+  expected: MigrationRecord,
+  changes: Partial<MigrationRecord>,
 ): Promise<MigrationRecord> {
-  await saveValue(quorate, 'migration', record);
-  return record;
+  const record = { ...expected, ...changes };
+  if (await replaceRecord(quorate, expected, record)) return record;
+  throw overtaken();
+}
+
+export function overtaken(): MigrationError {
+  return new MigrationError(
+    'another "quorate migrate" has changed the migration meanwhile. See "quorate migrate status".',
+  );
 }
 
 /** Saves a record only if the stored one is still `expected`, and returns whether it has done so. */
@@ -73,12 +84,16 @@ export async function replaceRecord(
   return (await quorate.value(sql)) !== undefined;
 }
 
+export async function loadRecord(quorate: Queries): Promise<MigrationRecord> {
+  return (await loadValue(quorate, 'migration')) as MigrationRecord;
+}
+
 export async function findRecord({
   postgres,
   quorate,
 }: Migration): Promise<MigrationRecord | undefined> {
   if ((await quorate.value(`SELECT to_regclass('${TABLE}')`)) === '') return undefined;
-  const record = (await loadValue(quorate, 'migration')) as MigrationRecord;
+  const record = await loadRecord(quorate);
   if (record.source === (await identifySource(postgres))) return record;
   throw new MigrationError(
     'this Quorate database belongs to a migration from another PostgreSQL database. Check the URL, and the database in Quorate.',

@@ -14,21 +14,19 @@ export class SequenceCopier {
   readonly #from: Queries;
   readonly #to: Queries;
   readonly sequences: readonly Relation[];
+  /** The names of the sequences that the target lacks. */
+  readonly missing: readonly string[];
 
-  private constructor(from: Queries, to: Queries, sequences: readonly Relation[]) {
+  private constructor(from: Queries, to: Queries, all: readonly Relation[], present: Set<string>) {
     this.#from = from;
     this.#to = to;
-    this.sequences = sequences;
+    this.sequences = all.filter(({ name }) => present.has(name));
+    this.missing = namesOf(all).filter((name) => !present.has(name));
   }
 
   static async between(from: Queries, to: Queries): Promise<SequenceCopier> {
     const present = new Set(namesOf(await listRelations(to, "relkind = 'S'")));
-    const sequences = await listRelations(from, "relkind = 'S'");
-    return new SequenceCopier(
-      from,
-      to,
-      sequences.filter(({ name }) => present.has(name)),
-    );
+    return new SequenceCopier(from, to, await listRelations(from, "relkind = 'S'"), present);
   }
 
   async copy(signal: AbortSignal): Promise<void> {

@@ -44,6 +44,10 @@ export class MigrationError extends QuorateError {
   }
 }
 
+export function explained(error: unknown, explanation: string): MigrationError {
+  return new MigrationError(`${(error as Error).message}\n${explanation}`);
+}
+
 /** A statement has failed. `code` is its SQLSTATE, or `08006` if the connection was lost. */
 export class StatementError extends MigrationError {
   override readonly name = 'StatementError';
@@ -144,8 +148,11 @@ export type Connect = (settings: Readonly<Record<string, string>>) => Promise<Wi
 /** One database. Its own queries share a connection, which is opened again after a failure. They must be short. */
 export class Server extends Queries {
   readonly name: ServerName;
+  /** The sessions that `interrupt` has closed. The server may still be running their statements. */
+  readonly abandonedPids: number[] = [];
   readonly #connect: Connect;
   #shared: WireClient | undefined;
+  #runningQueries = 0;
   #disconnecting = new AbortController();
 
   constructor(name: ServerName, connect: Connect) {
@@ -158,6 +165,19 @@ export class Server extends Queries {
     if (this.#shared?.isOpen !== true)
       this.#shared = await this.#openUnless(this.#disconnecting.signal, {});
     return this.#shared;
+  }
+
+  override rows<Column extends string>(sql: string): Promise<Record<Column, string>[]> {
+    this.#runningQueries++;
+    return super.rows<Column>(sql).finally(() => this.#runningQueries--);
+  }
+
+  /** Makes a query that is running on the shared connection fail at once. An idle connection stays open. */
+  interrupt(): void {
+    if (this.#runningQueries === 0) return;
+    if (this.#shared !== undefined) this.abandonedPids.push(this.#shared.processId);
+    this.#shared?.cancel().catch(() => {});
+    this.disconnect();
   }
 
   /** Runs `use` in a new session. An abort cancels its statement and closes it. */
@@ -203,14 +223,10 @@ export class Server extends Queries {
 
   /** An abort does not wait for a server that has stopped answering. */
   #openUnless(signal: AbortSignal, options: SessionOptions): Promise<WireClient> {
-    const opening = this.#open(options).then((client) => {
-      if (signal.aborted) client.destroy();
-      return client;
-    });
-    return untilAborted(opening, signal);
+    return untilAborted(this.#open(signal, options), signal);
   }
 
-  async #open({ kind }: SessionOptions): Promise<WireClient> {
+  async #open(signal: AbortSignal, { kind }: SessionOptions): Promise<WireClient> {
     const client = await this.#connect({
       application_name: APPLICATION_NAME,
       ...(kind === 'replication' && { replication: 'database' }),
@@ -218,11 +234,12 @@ export class Server extends Queries {
     const settings = { ...PERMISSIONS, ...(kind === 'defaults' ? {} : SETTINGS) };
     const values = Object.entries(settings).map(([name, value]) => `('${name}', '${value}')`);
     try {
-      await client.query(
+      const preparing = client.query(
         `SET client_encoding = 'UTF8'; SET default_transaction_read_only = off;
          SELECT pg_catalog.set_config(name, value, false) FROM (VALUES ${values.join()}) v (name, value)
          WHERE pg_catalog.current_setting(name, true) IS NOT NULL`,
       );
+      await untilAborted(preparing, signal);
     } catch (error) {
       client.destroy();
       throw new StatementError(this.name, error);

@@ -8,7 +8,7 @@ import { refreshMaterializedViews } from './materialized-views.ts';
 import type { Migration } from './migration.ts';
 import { counted, listed } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
-import { findRecord, saveRecord } from './record.ts';
+import { findRecord, updateRecord } from './record.ts';
 import { listRelations, listTables, resolveTables } from './relations.ts';
 import type { SchemaOptions } from './schema/copy-schema.ts';
 import { checkAndCopySchema } from './schema/copy-schema.ts';
@@ -44,7 +44,7 @@ export async function start(migration: Migration, options: SchemaOptions): Promi
     await link.catchUp(migration.signal);
     await refreshMaterializedViews(migration, postgres, quorate);
     await analyze(migration);
-    record = await saveRecord(quorate, { ...record, phase: 'replicating' });
+    record = await updateRecord(quorate, record, { phase: 'replicating' });
   }
   await verifyAgain(migration, record);
   migration.print(
@@ -85,7 +85,7 @@ export async function refresh(
   if (hasProblem(findings))
     throw new MigrationError(`nothing was changed.\n${formatFindings(findings)}`);
 
-  const record = await saveRecord(migration.quorate, { ...found, excluded, isVerified: false });
+  const record = await updateRecord(migration.quorate, found, { excluded, isVerified: false });
   const link = new Link(migration, record);
   if (await link.isSubscribed()) {
     await link.publish();

@@ -1,4 +1,5 @@
 /** `quorate migrate status`: says which database the application may write, and how far the other one has come. */
+import { findLateWrites } from './late-writes.ts';
 import { Link, describeLag } from './link.ts';
 import type { Migration } from './migration.ts';
 import { counted, listed } from './migration.ts';
@@ -37,6 +38,8 @@ export async function showStatus(migration: Migration, record: MigrationRecord):
     throw new MigrationError(`the cut-over is incomplete. ${describePhase(record)}`);
   }
   migration.print(describePhase(record));
+  const lateWrites = await findLateWrites(migration, record);
+  if (lateWrites !== undefined) throw lateWrites;
   if (record.phase === 'detached') return;
   const link = new Link(migration, record);
   const status = await link.status();

@@ -90,6 +90,22 @@ export async function terminateSessionsBefore(
   return wereAny;
 }
 
+/** An interrupted or killed run can leave a session behind that would still set the fence after `allowWrites`. */
+export async function terminateAbandonedSessions(
+  server: Server,
+  signal: AbortSignal,
+): Promise<void> {
+  await waitUntil(signal, async () => {
+    const sessions = await server.values(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+       WHERE datid = ${THIS_DATABASE} AND application_name = '${APPLICATION_NAME}' AND usename = session_user
+         AND pid <> pg_backend_pid() AND (pid = ANY ('{${server.abandonedPids.join()}}')
+           OR state = 'active' AND starts_with(query, 'ALTER DATABASE '))`,
+    );
+    return sessions.length === 0;
+  });
+}
+
 /** Removes the fence, if there is one. The read-only sessions are terminated, so that their clients reconnect. */
 export async function allowWrites(server: Server): Promise<void> {
   if (!(await isReadOnly(server))) return;
@@ -111,6 +127,13 @@ export async function isReadOnly(server: Server): Promise<boolean> {
        AND '${READ_ONLY_SETTING}=on' = ANY (setconfig)`,
   );
   return found !== undefined;
+}
+
+/** Returns the role and address of each client that has a session. */
+export function listClients(server: Server): Promise<string[]> {
+  return server.values(
+    `SELECT DISTINCT concat(usename, ' at ' || host(client_addr)) ${OTHER_SESSIONS} ORDER BY 1`,
+  );
 }
 
 /** Says how the user can remove the fence. */

@@ -7,7 +7,7 @@ import { takeSnapshot } from './compare/snapshots.ts';
 import { runHook } from './hooks.ts';
 import type { Link } from './link.ts';
 import type { Migration } from './migration.ts';
-import { counted } from './migration.ts';
+import { counted, listed, withTimeLimit } from './migration.ts';
 import { listRelations } from './relations.ts';
 import { requireUnchangedSchema } from './schema/fingerprint.ts';
 import { SequenceCopier } from './sequences.ts';
@@ -53,6 +53,11 @@ export class WritePause {
     const relations = await storedRelations(link.publisher);
     await requireUnchangedSchema(migration, link.publisher);
     const sequences = await SequenceCopier.between(link.publisher, link.subscriber);
+    if (sequences.missing.length > 0) {
+      migration.print(
+        `These sequences do not exist in ${link.subscriber.name}, and are not set: ${listed(sequences.missing)}.`,
+      );
+    }
     await sequences.copy(migration.signal);
     return new WritePause(migration, link, options, { sequences, relations });
   }
@@ -63,26 +68,34 @@ export class WritePause {
   }
 
   /** Afterwards both databases have the same contents. Returns the publisher's position after its last write. */
-  async stopWrites(snapshots: Snapshots): Promise<string> {
-    const { subscriber } = this.#link;
-    const timeout = new AbortController();
-    const signal = AbortSignal.any([this.#migration.signal, timeout.signal]);
-    const timer = setTimeout(() => {
-      timeout.abort(new MigrationError(`the write pause reached --timeout while ${this.#step}.`));
-      // The old primary must become writable again even if the other database does not answer.
-      subscriber.disconnect();
-      snapshots[subscriber.name === 'Quorate' ? 'quorate' : 'postgres'].destroy();
-    }, this.#options.timeoutMs);
+  stopWrites(snapshots: Snapshots): Promise<string> {
+    const limit = {
+      ms: this.#options.timeoutMs,
+      describe: () => `the write pause reached --timeout while ${this.#step}.`,
+      signal: this.#migration.signal,
+    };
     this.#startMs = performance.now();
-    try {
-      const position = await this.#run(snapshots, signal);
+    return withTimeLimit(this.#migration, limit, async (signal) => {
+      const closeSnapshots = (): void => {
+        for (const session of [snapshots.postgres, snapshots.quorate]) session.destroy();
+      };
+      signal.addEventListener('abort', closeSnapshots);
+      const position = await this.#run(snapshots, signal).finally(() =>
+        signal.removeEventListener('abort', closeSnapshots),
+      );
       signal.throwIfAborted();
       return position;
-    } catch (error) {
-      throw signal.aborted ? signal.reason : error;
-    } finally {
-      clearTimeout(timer);
-    }
+    });
+  }
+
+  /** This reads the publisher's recent log again, so it is left until after the pause if the application is paused. */
+  async requireNoWritesAfter(position: string, signal: AbortSignal): Promise<void> {
+    if (this.#options.onPause !== undefined) return;
+    if (!(await this.#link.hasChangesAfter(position, signal))) return;
+    throw new MigrationError(
+      `a client has written to ${this.#link.publisher.name} although it is read-only by default. Some drivers ` +
+        'override that setting. Stop the application first, or pause it with --on-pause.',
+    );
   }
 
   async #run(snapshots: Snapshots, signal: AbortSignal): Promise<string> {
@@ -95,7 +108,7 @@ export class WritePause {
     await runHook('--on-pause', onPause, signal);
     if (onPause !== undefined) report('the application is paused.');
 
-    this.#step = `ending the sessions of ${publisher.name}`;
+    this.#step = `making ${publisher.name} read-only and ending its sessions`;
     const since = await forbidWrites(publisher, signal);
     report(`${publisher.name} is read-only.`);
 
@@ -126,14 +139,8 @@ export class WritePause {
     this.#step = `creating a slot in ${subscriber.name}`;
     if (replicatesBack) await link.reverse.createSlot(signal);
 
-    // This reads the publisher's recent log again, so it is left until after the pause if the application is paused.
     this.#step = `checking that ${publisher.name} is not written`;
-    if (onPause === undefined && (await link.hasChangesAfter(position, signal))) {
-      throw new MigrationError(
-        `a client has written to ${publisher.name} although it is read-only by default. Some drivers override that ` +
-          'setting. Stop the application first, or pause it with --on-pause.',
-      );
-    }
+    await this.requireNoWritesAfter(position, signal);
     return position;
   }
 }

@@ -2,7 +2,7 @@
 import { Link } from '../link.ts';
 import type { Migration } from '../migration.ts';
 import type { MigrationRecord } from '../record.ts';
-import { saveRecord } from '../record.ts';
+import { updateRecord } from '../record.ts';
 import { listTables } from '../relations.ts';
 import { requireUnchangedSchema } from '../schema/fingerprint.ts';
 import { MigrationError } from '../server.ts';
@@ -12,7 +12,7 @@ import { takeSnapshotsUnderLoad, withSessions } from './snapshots.ts';
 /** A table that was truncated during a round is compared again in the next. */
 const ROUNDS_MAX = 3;
 
-/** Records the result, and throws if a table differs. */
+/** Records the result, and throws if a table differs or could not be compared. */
 export async function verify(
   migration: Migration,
   record: MigrationRecord,
@@ -31,8 +31,15 @@ export async function verify(
     const isEqual = comparison.mismatches.length === 0;
     tables = [...comparison.unreadable];
     if (isEqual && tables.length > 0 && round < ROUNDS_MAX) continue;
-    const saved = await saveRecord(quorate, { ...record, isVerified: isEqual });
-    if (isEqual) return saved;
+    const isVerified = isEqual && tables.length === 0;
+    const saved = await updateRecord(quorate, record, { isVerified });
+    if (isVerified) return saved;
+    if (isEqual) {
+      throw new MigrationError(
+        `some tables were truncated or rewritten during each of ${ROUNDS_MAX} comparisons. ` +
+          'Run "quorate migrate verify" again, or cut over with --checksums during.',
+      );
+    }
     throw new MigrationError(
       'the checksums differ. Check that only the subscription writes to Quorate. ' +
         'Correct the rows there and run "quorate migrate verify", or abandon the migration and start again.',
