@@ -1,6 +1,7 @@
 /** Moves a database to Quorate and back with `quorate migrate`, under load. replication.test.ts runs this test. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { quorate } from '../../support/command-line.ts';
 import { Command } from '../../support/command.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import type { Database, Servers } from './servers.ts';
@@ -70,14 +71,21 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     onTestFinished(() => writer.stop());
 
     const login = { user: SECURED.user };
+    vi.stubEnv('PGPASSWORD', SECURED.password);
+    onTestFinished(() => void vi.unstubAllEnvs());
     const migrate = async (code: number, step: string, ...flags: string[]): Promise<string> => {
-      const command = new Command(
-        ['migrate', step, old.url(login), '--url', target.url(login), ...flags],
-        ['env', `PGPASSWORD=${SECURED.password}`],
+      const printed = await quorate(
+        'migrate',
+        step,
+        old.url(login),
+        '--url',
+        target.url(login),
+        ...flags,
       );
-      expect(await command.exit, command.output).toBe(code);
-      expect(command.output).not.toContain(SECURED.password);
-      return command.output;
+      const output = printed.stdout + printed.stderr;
+      expect(printed.code, output).toBe(code);
+      expect(output).not.toContain(SECURED.password);
+      return output;
     };
     const pgDump = ['--pg-dump', shared().postgres(version).program('pg_dump')];
     const patiently = ['--timeout', '60'];

@@ -1,0 +1,157 @@
+/**
+ * Tests how `quorate migrate` handles failures and races. The command runs in the test's process, so that a test can
+ * act just before one of its queries. replication.test.ts runs these tests in order, on one migration.
+ */
+import { beforeAll, expect, it, vi } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { Queries, Session } from '../../../src/bin/commands/migrate/server.ts';
+import { quorate, runCommandLine } from '../../support/command-line.ts';
+import type { Database, Servers } from './servers.ts';
+
+const NAME = 'failing';
+const CREATE_NOTES = 'CREATE TABLE notes (id int PRIMARY KEY)';
+const INSERT = 'INSERT INTO orders DEFAULT VALUES RETURNING id';
+const FENCE = /^ALTER DATABASE .* SET /;
+/** No other timer has this length. */
+const TIMEOUT_S = 77;
+const CUT_OVER = ['cutover', `--timeout=${TIMEOUT_S}`, '--checksums=never'] as const;
+const UNDONE = 'The cut-over was undone. The application belongs on PostgreSQL';
+
+const ROWS = Reflect.get(Queries.prototype, 'rows');
+const COPY_OUT = Reflect.get(Session.prototype, 'copyOut');
+
+/** Runs each action once, before the command's first query that matches its pattern. */
+function beforeQueries(...steps: [pattern: RegExp, action: () => Promise<unknown>][]): void {
+  const spy = vi.spyOn(Queries.prototype, 'rows');
+  spy.mockImplementation(async function (this: Queries, sql) {
+    if (steps[0]?.[0].test(sql) === true) await steps.shift()?.[1]();
+    return ROWS.call(this, sql);
+  });
+}
+
+export function testMigrationFailures(shared: () => Servers): void {
+  let old: Database;
+  let target: Database;
+
+  const argumentsOf = (step: string, flags: readonly string[]): string[] => [
+    'migrate',
+    step,
+    old.url(),
+    `--url=${target.url()}`,
+    ...flags,
+  ];
+  const migrate = async (code: number, step: string, ...flags: string[]): Promise<string> => {
+    const printed = await quorate(...argumentsOf(step, flags));
+    const output = printed.stdout + printed.stderr;
+    expect(printed.code, output).toBe(code);
+    // The command may have terminated the sessions of the pools.
+    for (const database of [old, target]) database.disconnect();
+    return output;
+  };
+  /** Takes the lock from the running command, as the failure of its node would, and runs a second one. */
+  const overtake = async (step: string, ...flags: string[]): Promise<void> => {
+    await target.query(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+       WHERE starts_with(query, 'SELECT pg_try_advisory_lock')`,
+    );
+    expect(await runCommandLine(...argumentsOf(step, flags))).toBe(0);
+  };
+  const expectReplication = async (): Promise<void> => {
+    const id = await old.value(INSERT);
+    await target.until(`SELECT EXISTS (SELECT FROM orders WHERE id = ${id})`);
+  };
+
+  beforeAll(async () => {
+    old = await shared().createDatabase('15', NAME);
+    target = await shared().createDatabase('quorate', NAME);
+    await old.query(`CREATE TABLE orders (id serial PRIMARY KEY); ${CREATE_NOTES}`);
+    await migrate(0, 'start', `--pg-dump=${shared().postgres('15').program('pg_dump')}`);
+  });
+
+  it('verify fails if a table could not be compared', async () => {
+    const fill = 'TRUNCATE notes; INSERT INTO notes VALUES (1)';
+    await old.query(fill);
+    const spy = vi.spyOn(Session.prototype, 'copyOut');
+    spy.mockImplementation(async function (this: Session, sql, onData) {
+      if (this.name === 'PostgreSQL' && sql.includes('notes')) await old.query(fill);
+      return COPY_OUT.call(this, sql, onData);
+    });
+    expect(await migrate(1, 'verify')).toContain('during each of 3 comparisons');
+  });
+
+  it('a table that has left the subscription prevents the cut-over', async () => {
+    await target.query(`DROP TABLE notes; ${CREATE_NOTES}`);
+    expect(await migrate(1, ...CUT_OVER)).toContain('not replicated to Quorate: public.notes.');
+    await migrate(0, 'refresh');
+    expect(await target.query('TABLE notes')).toEqual([['1']]);
+  });
+
+  it('--timeout ends a statement that hangs in the old primary', async ({ onTestFinished }) => {
+    const admin = shared().database('15', 'postgres');
+    const blocker = await admin.connect();
+    onTestFinished(() => blocker.close());
+    await blocker.query('BEGIN; LOCK pg_db_role_setting IN SHARE MODE');
+    const waiting = `SELECT FROM pg_stat_activity WHERE datname = '${NAME}' AND wait_event_type = 'Lock'`;
+    const timers = vi.spyOn(globalThis, 'setTimeout');
+    const running = migrate(1, ...CUT_OVER, '--on-abort=exit 7');
+    await admin.until(`SELECT EXISTS (${waiting})`);
+    const [expire] = must(timers.mock.calls.find(([, ms]) => ms === TIMEOUT_S * 1000));
+    expire();
+    const output = await running;
+    expect(output).toContain('reached --timeout while making PostgreSQL read-only');
+    expect(output).toContain('--on-abort failed (exit code 7)');
+    expect(output).toContain(UNDONE);
+    expect(await admin.query(waiting), 'the fence could still be set').toEqual([]);
+  });
+
+  it('a write to the old primary during the pause undoes the cut-over', async () => {
+    let commit: () => Promise<unknown>;
+    // The row is written before the pause takes its position, and is committed afterwards.
+    const write = async (): Promise<void> => {
+      const client = await old.connect();
+      await client.query('BEGIN READ WRITE; INSERT INTO notes VALUES (2)');
+      commit = () => client.query('COMMIT').finally(() => client.close());
+    };
+    beforeQueries([/pg_prepared_xacts/, write], [/peek_binary_changes/, () => commit()]);
+    const output = await migrate(1, ...CUT_OVER);
+    expect(output).toContain('a client has written to PostgreSQL');
+    expect(output).toContain(UNDONE);
+    await expectReplication();
+    expect(await target.value('SELECT max(id) FROM notes')).toBe('2');
+  });
+
+  it('a run cannot decide a cut-over that another one has undone', async () => {
+    beforeQueries([FENCE, () => overtake('cutover', '--undo')]);
+    const output = await migrate(1, ...CUT_OVER);
+    expect(output).toContain('has changed the migration meanwhile');
+    expect(output).toContain(UNDONE);
+    await expectReplication();
+  });
+
+  it('a run cannot undo a cut-over that another one has decided', async () => {
+    beforeQueries([FENCE, () => overtake(...CUT_OVER)]);
+    expect(await migrate(1, ...CUT_OVER)).toContain('Another run has taken over the cut-over.');
+    expect(await migrate(0, 'status')).toContain('The application belongs on Quorate');
+    await expect(old.query(INSERT)).rejects.toMatchObject({ code: '25006' });
+  });
+
+  it('status reports the clients and the writes of the former primary', async () => {
+    await old.query('BEGIN READ WRITE; DELETE FROM notes; COMMIT');
+    // A session reports its statistics when it ends.
+    old.disconnect();
+    await old.until("SELECT n_tup_del > 0 FROM pg_stat_user_tables WHERE relname = 'notes'");
+    const output = await migrate(1, 'status');
+    expect(output).toContain('still connected to PostgreSQL: postgres at 127.0.0.1.');
+    expect(output).toContain('written to public.notes in PostgreSQL after the cut-over');
+  });
+
+  it('abandon --force fences Quorate, and reopens PostgreSQL with its sequences set', async () => {
+    const session = await target.connect();
+    const id = Number((await session.query(INSERT))[0]?.rows[0]?.[0]);
+    expect(await migrate(1, 'abandon')).toContain('With --force');
+    expect(await migrate(0, 'abandon', '--force')).toContain('in Quorate stays read-only');
+    await expect(session.query(INSERT)).rejects.toThrow();
+    await expect(target.query(INSERT)).rejects.toMatchObject({ code: '25006' });
+    expect(Number(await old.value(INSERT))).toBeGreaterThan(id);
+  });
+}
