@@ -1,10 +1,11 @@
 /**
- * Kills publishers and subscribers under load. Subscriptions run in all directions at once, so each kill hits both
- * roles. replication.test.ts runs this test.
+ * Kills publishers and subscribers under load, and during an initial copy. Subscriptions run in all directions at
+ * once, so each kill hits both roles. replication.test.ts runs this test.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
+import { HeldCopy } from './held-copy.ts';
 import { Link, mainDirections } from './link.ts';
 import type { Servers } from './servers.ts';
 
@@ -66,6 +67,8 @@ export function testCrashes(shared: () => Servers, versions: readonly PostgresVe
   it('applies every transaction exactly once when either side is killed', async (context) => {
     const servers = shared();
     const { cluster } = servers;
+    // The leader of one range starts all subscriptions, so the node that is killed also runs this copy.
+    const copy = await HeldCopy.start(servers);
     const loads = await Promise.all(
       mainDirections(versions).map(async (direction) => {
         const link = await Link.create(servers, 'crash', direction, SCHEMA);
@@ -96,13 +99,13 @@ export function testCrashes(shared: () => Servers, versions: readonly PostgresVe
     await whenApplying();
 
     await cluster.kill(victim.id);
-    await whenApplying();
+    await Promise.all([whenApplying(), copy.whenHeld()]);
     cluster.startNode(victim.id);
 
     await Promise.all(versions.map((version) => servers.postgres(version).kill()));
     await Promise.all(versions.map((version) => servers.postgres(version).restart()));
     await cluster.whenReady();
-    await whenApplying();
+    await Promise.all([whenApplying(), copy.finish()]);
 
     await Promise.all(
       loads.map(async (load) => {

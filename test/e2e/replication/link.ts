@@ -9,6 +9,13 @@ export interface Direction {
   readonly format: 'text' | 'binary';
 }
 
+interface SubscribeOptions {
+  /** Each is the text after the name in `CREATE PUBLICATION`. They are named `p0`, `p1` and so on. */
+  readonly publications?: readonly string[];
+  readonly conninfo?: string;
+  readonly options?: readonly string[];
+}
+
 /** Returns both directions for each version, in both formats. */
 export function allDirections(versions: readonly PostgresVersion[]): Direction[] {
   return versions.flatMap((version) =>
@@ -92,22 +99,23 @@ export class Link {
     for (const sql of transactions) await this.publisher.query(sql);
   }
 
-  /**
-   * Subscribes, and waits for the initial copy. Each of `publications` is the text after the name in `CREATE
-   * PUBLICATION`. They are named `p0`, `p1` and so on.
-   */
-  async subscribe({
+  /** Subscribes, and waits for the initial copy. */
+  async subscribe(options?: SubscribeOptions): Promise<void> {
+    await this.createSubscription(options);
+    await this.whenCopied();
+  }
+
+  async createSubscription({
     publications = ['FOR ALL TABLES'],
     conninfo = this.publisher.conninfo(),
-    options = [] as readonly string[],
-  } = {}): Promise<void> {
+    options = [],
+  }: SubscribeOptions = {}): Promise<void> {
     await this.commit(...publications.map((each, i) => `CREATE PUBLICATION p${i} ${each}`));
     await this.subscriber.query(
       `CREATE SUBSCRIPTION ${this.name} CONNECTION '${conninfo}'
        PUBLICATION ${publications.map((_, i) => `p${i}`).join()}
        WITH (${[`binary = ${this.#isBinary}`, ...options].join()})`,
     );
-    await this.whenCopied();
   }
 
   whenCopied(): Promise<void> {
