@@ -47,7 +47,7 @@ export function testRowChanges(shared: () => Servers, versions: readonly Postgre
         "DELETE FROM by_key WHERE a = 11; DELETE FROM by_index WHERE code = 'x1!'",
         'DELETE FROM by_row WHERE n = 11',
         // Only one of two equal rows changes.
-        'DELETE FROM by_row WHERE n = 3; INSERT INTO by_row VALUES (3, NULL, NULL)',
+        'DELETE FROM by_row WHERE ctid IN (SELECT ctid FROM by_row WHERE n = 3 AND f IS NULL LIMIT 1)',
         "UPDATE by_key SET large = NULL WHERE a = 12; UPDATE by_index SET large = large || '.'",
       );
       await expect(link.commit('DELETE FROM by_nothing')).rejects.toMatchObject({ code: '55000' });
