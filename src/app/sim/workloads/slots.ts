@@ -1,7 +1,8 @@
 /**
  * Reads two replication slots again and again, at any node and from different positions, while a published table and
  * its definition change. Every read must repeat the transactions of earlier reads with the same LSNs and bytes
- * (SLOT-1), without gaps, and without those that were confirmed. In the end, the stream must add up to the table.
+ * (SLOT-1), without gaps, and without those that were confirmed. In the end, both slots must have sent the same
+ * transactions, and those must add up to the table.
  */
 import { must } from '../../../base/assert.ts';
 import { formatLsn, parseLsn } from '../../../../sql/replication/lsn.ts';
@@ -48,7 +49,7 @@ class SlotReader {
 
   /** Returns whether the slot answered. */
   async read(client: SimClient, context: WorkloadContext, limit: number | null): Promise<boolean> {
-    const confirmed = this.#confirmed;
+    const [confirmed, known] = [this.#confirmed, this.seen.length];
     const outcome = await client.single(
       `SELECT lsn, encode(data, 'hex')
        FROM pg_logical_slot_peek_binary_changes('${this.#plugin}', NULL, ${limit}, ${this.#options})`,
@@ -57,6 +58,9 @@ class SlotReader {
     if (outcome.kind !== 'ok') return false;
     const transactions = transactionsOf(outcome.value.rows);
     const first = transactions[0];
+    const newest = known > this.#offered ? must(this.seen[known - 1]).endLsn : 0n;
+    if ((limit === null || first === undefined) && (transactions.at(-1)?.endLsn ?? 0n) < newest)
+      context.fail(`slot ${this.#plugin} no longer has the transaction at ${formatLsn(newest)}`);
     if (first === undefined) return true;
     const start = this.seen.filter(({ endLsn }) => endLsn < first.endLsn).length;
     const where = (lsn: bigint): string => `slot ${this.#plugin} at ${formatLsn(lsn)}`;
@@ -145,8 +149,15 @@ export function slots(): Workload {
     },
     async check(client, context) {
       // The lock of a node that has died can outlast the faults.
-      while (!(await json.read(client, context, null)) && !client.isLost) await context.pause(1000);
+      for (const reader of [binary, json])
+        while (!(await reader.read(client, context, null)) && !client.isLost)
+          await context.pause(1000);
       const rows = await client.query(`SELECT id, code FROM ${TABLE}`);
+      const [ofBinary, ofJson] = [binary, json].map(({ seen }) =>
+        seen.map(({ endLsn }) => formatLsn(endLsn)).join(' '),
+      );
+      if (ofBinary !== ofJson)
+        context.fail(`pgoutput sent the commits ${ofBinary}, but wal2json sent ${ofJson}`);
       const [found, expected] = [replay(json.seen, context), rows.map(String).sort()];
       if (found.join(' ') === expected.join(' ')) return;
       context.fail(
