@@ -79,6 +79,7 @@ export const SQLSTATE = {
   NO_ACTIVE_SQL_TRANSACTION: '25P01',
   IN_FAILED_SQL_TRANSACTION: '25P02',
   IDLE_IN_TRANSACTION_SESSION_TIMEOUT: '25P03',
+  TRANSACTION_TIMEOUT: '25P04',
   /** Quorate's own codes: the id given to `coord.name_transaction` already has an outcome. */
   NAMED_TRANSACTION_COMMITTED: '25Q01',
   NAMED_TRANSACTION_ABORTED: '25Q02',

@@ -73,6 +73,7 @@ import { RoutineRunner } from './routines/routine-runner.ts';
 import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
 import type { SessionState } from './state/session-state.ts';
+import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../src/base/hide-passwords.ts';
 import { isReplicationCommand } from '../replication/slots/command-parser.ts';
 import { runReplicationCommand } from './replication/replication-commands.ts';
@@ -86,6 +87,7 @@ export class QuorateSession implements Session {
   readonly #points: PointRunner;
   readonly #pipelined: PipelinedPoints;
   readonly #replayer: Replayer;
+  readonly #transactionTimeout: TransactionTimeout;
   #isRunning = false;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
@@ -103,6 +105,14 @@ export class QuorateSession implements Session {
     });
     this.#points = new PointRunner(ctx);
     this.#pipelined = new PipelinedPoints(ctx);
+    this.#transactionTimeout = new TransactionTimeout(ctx, (error) =>
+      this.#isRunning ? ctx.abort(error) : this.#terminate(error),
+    );
+    ctx.onTransactionEnd = () => {
+      this.#transactionTimeout.stop();
+      // A procedure continues in a new transaction.
+      if (ctx.routines.isRunning && this.#isRunning) this.#transactionTimeout.update();
+    };
     this.#armIdleTimer();
   }
 
@@ -310,6 +320,7 @@ export class QuorateSession implements Session {
     this.#isClosed = true;
     this.#ctx.shared.sessions.delete(this.#ctx.options.processId);
     this.#stopIdleTimers();
+    this.#transactionTimeout.stop();
     this.#ctx.abort(new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the connection is closed'));
     // A running message will see the signal and stop, but its transaction is rolled back here without waiting for that.
     abandonBlock(this.#ctx);
@@ -351,12 +362,15 @@ export class QuorateSession implements Session {
     if (this.#ctx.advisory.isInUse) this.#ctx.shared.kv.checkAdvisoryLocks();
     if (this.#isClosed) throw new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the session is closed');
     this.#stopIdleTimers();
+    this.#transactionTimeout.update();
     this.#isRunning = true;
   }
 
   #end(): void {
     this.#stopPointTimer();
     this.#isRunning = false;
+    if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
+    else this.#transactionTimeout.update();
     this.#ctx.tracker.discard();
     this.#replayer.unit = undefined;
     this.#replayer.isFirstOfMessage = false;
@@ -526,6 +540,7 @@ export class QuorateSession implements Session {
     const { start, end } = job.parsed;
     const statement = new BlockStatement(ctx.settings.config.clientUser, job.text, start, end);
     ctx.statement = statement;
+    this.#transactionTimeout.update();
     const timer = this.#startTimer();
     if (traits.isTracked) beginTracking(ctx, job);
     try {
@@ -653,10 +668,14 @@ export class QuorateSession implements Session {
     const isInBlock = this.status !== 'I';
     const timeoutMs = isInBlock ? idleInTransactionTimeoutMs : idleSessionTimeoutMs;
     if (timeoutMs === 0) return;
-    this.#idleTimer = this.#ctx.shared.env.scheduler.after(timeoutMs, () => {
-      abandonBlock(this.#ctx);
-      this.#ctx.options.onFatal(isInBlock ? idleInTransaction() : idleSession());
-    });
+    this.#idleTimer = this.#ctx.shared.env.scheduler.after(timeoutMs, () =>
+      this.#terminate(isInBlock ? idleInTransaction() : idleSession()),
+    );
+  }
+
+  #terminate(error: SqlError): void {
+    abandonBlock(this.#ctx);
+    this.#ctx.options.onFatal(error);
   }
 
   #yieldToEventLoop(): Promise<void> {

@@ -78,6 +78,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   enumerated('bytea_output', 'hex', ['hex', 'escape']),
   { ...text('search_path', '"$user", public'), parse: parseNames },
   milliseconds('statement_timeout'),
+  milliseconds('transaction_timeout'),
   milliseconds('lock_timeout'),
   bool('read_reservations', 'on'),
   milliseconds('reservation_timeout', '1s'),

@@ -40,6 +40,7 @@ export interface SettingsContext {
 /** Settings that the session itself reads, resolved once per change. */
 export interface SessionConfig {
   readonly statementTimeoutMs: number;
+  readonly transactionTimeoutMs: number;
   readonly lockTimeoutMs: number;
   /** 0 if the session takes no reservations. */
   readonly reservationTimeoutMs: number;
@@ -447,6 +448,7 @@ export class Settings {
       clientUser,
       sessionUser: this.#user.session(authorization),
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
+      transactionTimeoutMs: durationMs(this.show('transaction_timeout')),
       lockTimeoutMs: durationMs(this.show('lock_timeout')),
       reservationTimeoutMs:
         this.show('read_reservations') === 'on' ? durationMs(this.show('reservation_timeout')) : 0,

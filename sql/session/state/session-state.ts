@@ -109,6 +109,7 @@ export class SessionState implements SessionContext {
   // `QuorateSession` writes these fields: the first two when it is created, and the others for each message.
   runner: SessionRoutines | undefined;
   replayer: BlockReplayer | undefined;
+  onTransactionEnd: (() => void) | undefined;
   clientSink: ResultSink | undefined;
   clientQuery = '';
   statement: BlockStatement | undefined;
@@ -248,7 +249,9 @@ export class SessionState implements SessionContext {
 
   leaveBlock(reason: 'ended' | 'retry'): void {
     this.block = undefined;
-    if (reason === 'ended') this.#ctids?.endTransaction();
+    if (reason !== 'ended') return;
+    this.#ctids?.endTransaction();
+    this.onTransactionEnd?.();
   }
 
   *inBlock<T>(block: TransactionBlock, steps: Steps<T>): Steps<T> {

@@ -122,6 +122,8 @@ it("enforces a role's CONNECTION LIMIT", async () => {
 it.each([
   ['idle_session_timeout', 'SELECT 1', '57P05'],
   ['idle_in_transaction_session_timeout', 'BEGIN', '25P03'],
+  ['transaction_timeout', 'BEGIN', '25P04'],
+  ['transaction_timeout', 'SELECT pg_sleep(60)', '25P04'],
 ])('%s ends the connection', async (name, text, code) => {
   client.send(serialize.query(`SET ${name} = 20`), serialize.query(text));
   expect(await lastError(client)).toMatchObject({ S: 'FATAL', C: code });
