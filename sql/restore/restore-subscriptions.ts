@@ -54,14 +54,12 @@ export function* writeSubscriptionRows(
     for (const table of tables) {
       const name = source.descriptors.get(table.tableId)?.name;
       if (name === undefined) continue;
-      // The journal of an unfinished copy has the keys of the old table, so the worker cannot undo that copy.
-      const isPartial = table.state === 'd';
-      if (isPartial)
+      // The journal has the keys of the old table, so it is not restored. The worker stops until the table is empty.
+      if (table.state === 'd')
         notices.add(
           `table "${name}" was being copied: empty it before you enable its subscription`,
         );
-      const start = isPartial && ({ state: 'i', rowsCopied: 0 } as const);
-      yield* rows.writeTable(txn, { ...table, ...start, tableId: ids.of(table.tableId) });
+      yield* rows.writeTable(txn, { ...table, tableId: ids.of(table.tableId) });
     }
   }
 }

@@ -4,7 +4,7 @@
  * others. There is one entry for each batch. A key takes a few bytes, because it shares its prefix with the one before.
  */
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { encodeId } from '../../../src/base/kv/keyspace.ts';
 import type { Key } from '../../../src/base/span.ts';
 import { prefixSpan } from '../../../src/base/span.ts';
@@ -58,18 +58,14 @@ export class CopyJournal {
 
   /** Deletes the entries of a copy that will not continue. Its rows stay. */
   *discard(txn: KvTxn): Steps<void> {
-    const cursor = txn.scan(prefixSpan(this.#prefix), undefined, { reverse: true, limit: 1 });
-    const [last] = (yield* wait(cursor.next())) ?? [];
-    cursor.close();
+    const last = yield* this.#firstEntry(txn, true);
     const count = last === undefined ? 0 : new ByteReader(last.value).u32() + 1;
     yield* this.clear(txn, count + LATE_ENTRIES);
   }
 
   /** Deletes one entry and returns its keys. Returns undefined if the journal is empty. */
   *pop(txn: KvTxn): Steps<Key[] | undefined> {
-    const cursor = txn.scan(prefixSpan(this.#prefix), undefined, { limit: 1 });
-    const [entry] = (yield* wait(cursor.next())) ?? [];
-    cursor.close();
+    const entry = yield* this.#firstEntry(txn);
     if (entry === undefined) return undefined;
     yield* wait(txn.delete(entry.key, undefined));
     const reader = new ByteReader(entry.value, 4);
@@ -79,6 +75,17 @@ export class CopyJournal {
       keys.push(last as Key);
     }
     return keys;
+  }
+
+  *isEmpty(txn: KvTxn): Steps<boolean> {
+    return (yield* this.#firstEntry(txn)) === undefined;
+  }
+
+  *#firstEntry(txn: KvTxn, reverse = false): Steps<KvRow | undefined> {
+    const cursor = txn.scan(prefixSpan(this.#prefix), undefined, { reverse, limit: 1 });
+    const [entry] = (yield* wait(cursor.next())) ?? [];
+    cursor.close();
+    return entry;
   }
 
   #key(number: number): Key {

@@ -201,7 +201,9 @@ export class TableCopier {
     const stored = must(yield* rows.table(txn, this.#table.id));
     const keys = yield* this.#journal.pop(txn);
     if (keys === undefined && stored.rowsCopied > 0) yield* this.#requireEmpty(txn);
-    yield* rows.writeTable(txn, { ...stored, rowsCopied: 0 });
+    // The count stays positive while copied rows remain, because a backup has only the count.
+    const isLast = yield* this.#journal.isEmpty(txn);
+    if (isLast) yield* rows.writeTable(txn, { ...stored, rowsCopied: 0 });
     for (const run of runsOf(keys?.sort() ?? [], (a, b) => tableIdOf(a) === tableIdOf(b))) {
       const table = yield* this.#session.ctx.related.byId(must(tableIdOf(must(run[0]))));
       if (table === undefined) continue;
@@ -209,7 +211,7 @@ export class TableCopier {
       const live = run.filter((key) => spanContains(codecOf(table).span, key));
       yield* asOwnerOf(this.#session.ctx, table, this.#delete(table, live));
     }
-    return keys !== undefined;
+    return !isLast;
   }
 
   /** A restore brings back the rows of an unfinished copy, but not its journal. */

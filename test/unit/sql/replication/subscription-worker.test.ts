@@ -199,4 +199,23 @@ describe('a subscription', () => {
       expect(await catchUp(both)).toBeUndefined();
       expect(await summary()).toEqual(['151|150']);
     }));
+
+  it('does not copy a table twice after a restore of its unfinished copy', () =>
+    withBulkSizes({ copyBatchRows: 10 }, async () => {
+      const both = await pair(
+        'CREATE TABLE t AS SELECT generate_series(1, 20) AS n',
+        'CREATE TABLE t (n int CONSTRAINT small CHECK (n <> 15))',
+      );
+      expect(await catchUp(both)).toContain('"small"');
+      await both.source("BACKUP TO 'file:unfinished'");
+      await both.source(`RESTORE DATABASE target${pairs} AS restored FROM 'file:unfinished'`);
+      const restored = { source: both.source, target: await connect('restored') };
+      await restored.target(
+        `ALTER TABLE t DROP CONSTRAINT small; ALTER SUBSCRIPTION s SET (slot_name = source${pairs})`,
+      );
+      expect(await catchUp(restored)).toContain('taken during its initial copy');
+      await restored.target('TRUNCATE t');
+      expect(await catchUp(restored)).toBeUndefined();
+      expect(await restored.target('SELECT count(*) FROM t')).toEqual(['20']);
+    }));
 });
