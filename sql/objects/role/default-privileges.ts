@@ -6,7 +6,7 @@ import type { AlterDefaultPrivileges } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { PUBLIC, changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
-import { lettersOf } from './grants.ts';
+import { lettersOf, withoutMaintain } from './grants.ts';
 import { DEFAULT_KINDS } from './owners.ts';
 import { granteeOid, requireRole } from '../../ddl/role-names.ts';
 import type { DefaultPrivileges, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
@@ -27,7 +27,8 @@ export function* alterDefaultPrivileges(
   const rights = yield* editor.userPrivileges();
   const kind = KINDS[statement.target] ?? 'r';
   const to = statement.grantees.map((spec) => granteeOid(editor, roles, spec));
-  const { isGrant, isOption, privileges } = statement;
+  const { isGrant, isOption } = statement;
+  const privileges = kind === 'r' ? withoutMaintain(editor, statement) : statement.privileges;
   if (isGrant && isOption && to.includes(PUBLIC)) {
     const message = 'grant options can only be granted to roles';
     throw new SqlError(SQLSTATE.INVALID_GRANT_OPERATION, message);

@@ -90,7 +90,9 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
     case 'table':
     case 'sequence': {
       const relations = yield* relationsOf(editor, statement);
-      const change = complete();
+      const given =
+        target.kind === 'table' ? withoutMaintain(editor, statement) : statement.privileges;
+      const change = { ...complete(), privileges: given };
       for (const relation of relations) yield* grantOnRelation(editor, relation, change);
       return;
     }
@@ -323,6 +325,22 @@ function* grantOnObjects(
 }
 
 // -- Privileges ----------------------------------------------------------------------------------------------------
+
+/** Returns the privileges on tables without MAINTAIN, which dumps of PostgreSQL 17 contain and no ACL can store. */
+export function withoutMaintain(
+  { ports }: SchemaEditor,
+  { privileges, isGrant }: GrantChange,
+): readonly Privilege[] {
+  const others = privileges.filter(
+    ({ name, columns }) => name !== 'maintain' || columns.length > 0,
+  );
+  if (isGrant && others.length < privileges.length) {
+    const message =
+      'privilege MAINTAIN was not granted, because only the owner can maintain a table';
+    ports.warn(SQLSTATE.PRIVILEGE_NOT_GRANTED, message);
+  }
+  return others;
+}
 
 /**
  * Converts a privilege list to ACL letters. Throws 0LP01 for a privilege that does not apply to this kind of object.

@@ -85,7 +85,11 @@ export function* createTable(
     yield* addColumn(editor, builder, { schema, definition: column, constraints });
   }
   for (const column of statement.columns) yield* checkGenerated(editor, builder, column);
-  constraints.push(...statement.constraints);
+  for (const constraint of statement.constraints) {
+    if (constraint.kind !== 'not null') constraints.push(constraint);
+    else
+      builder.replaceColumn({ ...builder.requireColumn(constraint.column.name), isNotNull: true });
+  }
   for (const constraint of constraints.filter(({ kind }) => kind !== 'foreign key')) {
     yield* addConstraint(editor, builder, { schema, constraint, isEmpty: true });
   }

@@ -1,6 +1,6 @@
 /** Syntax trees for partitioning and table inheritance. The conventions are those of `ast.ts`. */
 import type { IndexElement } from './ast-change.ts';
-import type { ColumnConstraint, TableConstraint } from './ast-schema.ts';
+import type { ColumnConstraint, WrittenConstraint } from './ast-schema.ts';
 import type { Expr, Identifier, QualifiedName } from './ast.ts';
 
 /** `PARTITION BY RANGE (a, lower(b))` */
@@ -13,7 +13,7 @@ export interface PartitionBy {
 export interface PartitionOf {
   readonly parent: QualifiedName;
   readonly columns: readonly ColumnOptions[];
-  readonly constraints: readonly TableConstraint[];
+  readonly constraints: readonly WrittenConstraint[];
   readonly bound: BoundSpec;
 }
 

@@ -28,7 +28,7 @@ export interface CreateTable {
   readonly persistence: 'permanent' | 'temporary' | 'unlogged';
   readonly columns: readonly ColumnDefinition[];
   /** Table constraints only. Column constraints are in each `ColumnDefinition`. */
-  readonly constraints: readonly TableConstraint[];
+  readonly constraints: readonly WrittenConstraint[];
   readonly like: readonly LikeClause[];
   readonly inherits: readonly QualifiedName[];
   readonly partitionOf?: PartitionOf | undefined;
@@ -114,6 +114,13 @@ export type TableConstraint =
   | UniqueConstraint
   | ForeignKeyConstraint
   | ExcludeConstraint;
+
+/** The table constraint `NOT NULL column` of PostgreSQL 18. Its name is discarded, like that of a column's NOT NULL. */
+export interface TableNotNull {
+  readonly kind: 'not null';
+  readonly column: Identifier;
+}
+export type WrittenConstraint = TableConstraint | TableNotNull;
 
 export interface NotNullConstraint {
   readonly kind: 'not null';

@@ -221,7 +221,9 @@ export function alterTableGrammar($: Parser) {
           GATE: () => isConstraintNext($),
           ALT: () => {
             const constraint = $.SUBRULE(tableRules.tableConstraint);
-            return { kind: 'add constraint', constraint, position };
+            return constraint.kind === 'not null'
+              ? { kind: 'set not null', column: constraint.column, notNull: true, position }
+              : { kind: 'add constraint', constraint, position };
           },
         },
         {

@@ -9,7 +9,7 @@ import type {
   PartitionBy,
   PartitionOf,
 } from '../../ast/ast-partition.ts';
-import type { ColumnConstraint, TableConstraint } from '../../ast/ast-schema.ts';
+import type { ColumnConstraint, WrittenConstraint } from '../../ast/ast-schema.ts';
 import type { Expr } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
@@ -21,7 +21,7 @@ import { isConstraintNext, tableGrammar } from './table.ts';
 
 interface OptionElements {
   readonly columns: ColumnOptions[];
-  readonly constraints: TableConstraint[];
+  readonly constraints: WrittenConstraint[];
 }
 
 export function partitionGrammar($: Parser) {
@@ -52,7 +52,7 @@ export function partitionGrammar($: Parser) {
      */
     optionElements: (): OptionElements => {
       const columns: ColumnOptions[] = [];
-      const constraints: TableConstraint[] = [];
+      const constraints: WrittenConstraint[] = [];
       $.OPTION(() => {
         $.CONSUME(T.LeftParen);
         $.AT_LEAST_ONE_SEP({

@@ -11,6 +11,7 @@ import type {
   LikeOption,
   ReferentialAction,
   TableConstraint,
+  WrittenConstraint,
   UniqueConstraint,
 } from '../../ast/ast-schema.ts';
 import type { Expr, Identifier, QualifiedName, TypeName } from '../../ast/ast.ts';
@@ -41,7 +42,7 @@ interface Attributes {
 
 export interface TableElements {
   readonly columns: ColumnDefinition[];
-  readonly constraints: TableConstraint[];
+  readonly constraints: WrittenConstraint[];
   readonly like: LikeClause[];
 }
 
@@ -416,10 +417,10 @@ export function tableGrammar($: Parser) {
       ]);
     },
 
-    tableConstraint: (): TableConstraint => {
+    tableConstraint: (): WrittenConstraint => {
       const position = $.here();
       const name = $.OPTION(() => $.SUBRULE(rules.constraintName));
-      const constraint = $.OR<TableConstraint>([
+      const constraint = $.OR<WrittenConstraint>([
         { ALT: () => $.SUBRULE(rules.checkConstraint, { ARGS: [name, position] }) },
         { ALT: () => $.SUBRULE(rules.tableKey, { ARGS: [name, position] }) },
         {
@@ -431,6 +432,13 @@ export function tableGrammar($: Parser) {
           },
         },
         { ALT: () => $.SUBRULE(rules.excludeConstraint, { ARGS: [name, position] }) },
+        {
+          ALT: () => {
+            $.CONSUME(K.not);
+            $.CONSUME(K.null);
+            return { kind: 'not null', column: $.SUBRULE(nameRules.identifier) };
+          },
+        },
       ]);
       const at = $.here();
       const attributes = $.SUBRULE(rules.attributes);
@@ -438,6 +446,7 @@ export function tableGrammar($: Parser) {
         ? undefined
         : invalidAttributeMessage(constraint, attributes);
       if (misfit !== undefined) $.refuseAs(at, misfit);
+      if (constraint.kind === 'not null') return constraint;
       if (constraint.kind === 'check') {
         const { notValid, noInherit } = attributes;
         return { ...constraint, notValid, noInherit: constraint.noInherit || noInherit };
@@ -646,13 +655,14 @@ function noAttributes(): Attributes {
 
 /** Returns an error message if the constraint has an attribute that its kind does not allow. */
 function invalidAttributeMessage(
-  constraint: TableConstraint,
+  constraint: WrittenConstraint,
   given: Attributes,
 ): string | undefined {
   const { kind } = constraint;
   const name = kind === 'unique' && constraint.isPrimaryKey ? 'PRIMARY KEY' : kind.toUpperCase();
   const cannot = (attribute: string): string => `${name} constraints cannot be marked ${attribute}`;
-  if (kind === 'check') return given.deferrable ? cannot('DEFERRABLE') : undefined;
+  if (given.deferrable && (kind === 'check' || kind === 'not null')) return cannot('DEFERRABLE');
+  if (kind === 'check') return undefined;
   if (given.notValid && kind !== 'foreign key') return cannot('NOT VALID');
   return given.noInherit ? cannot('NO INHERIT') : undefined;
 }
