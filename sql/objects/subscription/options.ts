@@ -3,15 +3,14 @@ import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import {
-  SqlError,
   invalidParameterValue,
   invalidTextRepresentation,
   notSupported,
   syntaxError,
 } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import { parseLsn } from '../../replication/lsn.ts';
+import { checkSlotName } from '../../replication/slots/slot-errors.ts';
 
 /** The options of ALTER SUBSCRIPTION ... SET. */
 export const SETTABLE_OPTIONS = [
@@ -39,7 +38,6 @@ export const CREATE_OPTIONS = [
 type OptionName = (typeof CREATE_OPTIONS)[number] | 'refresh' | 'lsn';
 
 const COMMIT_LEVELS = ['local', 'remote_write', 'remote_apply', 'on', 'off'];
-const SLOT_NAME_LENGTH_MAX = 63;
 
 export class SubscriptionOptions {
   readonly #given = new Map<string, string | undefined>();
@@ -131,15 +129,4 @@ export class SubscriptionOptions {
     if (value !== undefined || !this.#given.has(name)) return value;
     throw syntaxError(`${name} requires a parameter`);
   }
-}
-
-export function checkSlotName(name: string): void {
-  const problem = `replication slot name "${name}"`;
-  if (name === '') throw new SqlError(SQLSTATE.INVALID_NAME, `${problem} is too short`);
-  if (name.length > SLOT_NAME_LENGTH_MAX)
-    throw new SqlError(SQLSTATE.NAME_TOO_LONG, `${problem} is too long`);
-  if (/^[a-z\d_]+$/.test(name)) return;
-  throw new SqlError(SQLSTATE.INVALID_NAME, `${problem} contains invalid character`, {
-    hint: 'Replication slot names may only contain lower case letters, numbers, and the underscore character.',
-  });
 }

@@ -13,7 +13,7 @@ import { SqlError, serializationFailure } from '../../errors/sql-error.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { SUBSCRIPTION_KIND } from '../../objects/subscription/kind.ts';
-import { checkSlotName } from '../../objects/subscription/options.ts';
+import { checkSlotName } from '../../replication/slots/slot-errors.ts';
 import {
   targetTables,
   writeSubscribedTables,
