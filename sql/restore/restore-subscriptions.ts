@@ -13,7 +13,7 @@ import type { BackupDatabase } from './backup-catalog.ts';
 import type { Restore } from './restore-plan.ts';
 import type { RoleMap } from './role-map.ts';
 
-/** Returns the subscriptions of `source` for the database `oid`, which will stand beside those in `live`. */
+/** Returns the subscriptions of `source` for the database `oid`. They will be added to those in `live`. */
 export function* planSubscriptions(
   editor: SchemaEditor,
   { cluster, ids, notices }: Restore,

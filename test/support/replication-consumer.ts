@@ -86,7 +86,8 @@ export class ReplicationConsumer {
   }
 
   async until(isDone: () => boolean, limitMs = WAIT_MS): Promise<void> {
-    if (!(await this.#world.run(limitMs, isDone))) throw new Error('the consumer waited in vain');
+    if (!(await this.#world.run(limitMs, isDone)))
+      throw new Error('the consumer timed out waiting for the server');
   }
 
   /** The server writes whole messages. */

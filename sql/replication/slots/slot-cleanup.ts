@@ -1,4 +1,4 @@
-/** Removes slots, or frees their history, when their session, their database or their cluster's past has ended. */
+/** Removes slots, or frees their history, after a node has died, a database was dropped or a recovery has run. */
 import type { KvClient, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { protectionIn, releaseIn } from '../../../src/base/kv/protection-rows.ts';
 import { slotProtectionOwner } from '../../../src/base/kv/protections.ts';

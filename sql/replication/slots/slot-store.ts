@@ -1,6 +1,6 @@
 /**
  * The transactions on replication slots. Each changes a slot and its protection atomically, and is safe to repeat after
- * an ambiguous commit. The slot's lock is the caller's concern (slot-lock.ts).
+ * an ambiguous commit. The caller takes the slot's lock (slot-lock.ts).
  */
 import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { advanceIn, protectIn } from '../../../src/base/kv/protection-rows.ts';

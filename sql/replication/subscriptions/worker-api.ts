@@ -47,7 +47,7 @@ export interface WorkerStatus {
 /** An error that a retry cannot fix, such as a conflict or a missing column. */
 export class SubscriptionStopped extends Error {
   override readonly name = 'SubscriptionStopped';
-  /** Its message and detail name the row. Other roles than superusers see only its SQLSTATE and its table. */
+  /** Its message and detail name the row. Roles other than superusers see only its SQLSTATE and its table. */
   readonly error: SqlError;
   /** The commit record of the source transaction that failed, for SKIP. Undefined outside a source transaction. */
   readonly lsn: bigint | undefined;

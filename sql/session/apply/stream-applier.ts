@@ -1,6 +1,6 @@
 /**
  * Applies a publisher's stream exactly once (SUB-1). Each local transaction reads the subscription's position, applies
- * whole source transactions at or above it, and writes the new position. The publisher hears of it after the commit.
+ * whole source transactions at or above it, and writes the new position. The publisher is told after the commit.
  *
  * A batch that fails is split in halves until one source transaction remains. All earlier ones are then committed.
  */

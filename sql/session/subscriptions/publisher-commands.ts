@@ -1,4 +1,4 @@
-/** What the statements for subscriptions ask of a publisher. Every failure leaves here as a `SqlError`. */
+/** The commands that subscription statements send to a publisher. Every failure is thrown as a `SqlError`. */
 import type { PublisherConnection, PublisherRow } from '../../../src/base/publishers.ts';
 import { PublisherError } from '../../../src/base/publishers.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';

@@ -47,7 +47,7 @@ export function* refreshSequences(ctx: SessionContext, publisher: PublisherComma
   }
 }
 
-/** `pg_sequences` would not do, because it hides the value of a sequence that was restarted and not used since. */
+/** Reads each sequence itself. `pg_sequences` hides the value of one that was restarted and not used since. */
 async function readValues(
   publisher: PublisherCommands,
   sequences: readonly SequenceDescriptor[],

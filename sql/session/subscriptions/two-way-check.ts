@@ -1,6 +1,6 @@
 /**
  * Detects two-way replication, in which every change would come back: the publisher has an enabled subscription to one
- * of a subscription's tables, through a slot of this database. A database without slots is never asked about.
+ * of a subscription's tables, through a slot of this database. The check is skipped if there are no slots.
  */
 import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
 import { run } from '../../../src/base/steps.ts';
@@ -71,7 +71,7 @@ export async function twoWayError(
     const table = relationNameOf(row);
     const slot = slots.find((each) => each.name === slotName);
     if (slot === undefined || !subscribed.has(fullName(table))) continue;
-    // A slot of that name on a third server shows by its positions, which are far below those of Quorate.
+    // The subscription may read a slot of that name on a third server. PostgreSQL's LSNs are far below Quorate's.
     const lsn = parseLsn(received ?? '') ?? 0n;
     if (lsn > 0n && lsn < lsnOf(slot.createdTs, 0)) continue;
     const message = `cannot replicate table ${fullName(table)} in both directions`;

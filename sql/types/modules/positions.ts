@@ -1,6 +1,7 @@
 /**
  * The types `pg_lsn` and `tid`, which identify positions in PostgreSQL's write-ahead log and heap files. Applications
- * can store them in columns. For Quorate's own LSNs, see sql/replication/lsn.ts. For the `ctid` of rows, see ctid-numbers.ts.
+ * can store them in columns. For Quorate's own LSNs, see sql/replication/lsn.ts. For the `ctid` of rows, see
+ * ctid-numbers.ts.
  */
 import { invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { sendInt8, moduleType } from './type-module.ts';

@@ -7,7 +7,7 @@ import type { Servers } from './servers.ts';
 import { SECURED } from './servers.ts';
 
 export function testSubscriptionSecrets(shared: () => Servers): void {
-  it('a stopped subscription shows its row to operators, and its password to nobody', async () => {
+  it('a stopped subscription shows its row to operators, and never shows its password', async () => {
     const servers = shared();
     const source = await servers.createDatabase('15', 'secrets');
     const target = await servers.createDatabase('quorate', 'secrets');

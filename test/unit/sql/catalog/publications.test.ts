@@ -18,7 +18,7 @@ const SCHEMA = `
   CREATE MATERIALIZED VIEW s.materialized AS SELECT 1;
   CREATE TABLE parent (a int);
   CREATE PUBLICATION of_parent FOR TABLE parent;
-  CREATE TABLE heir () INHERITS (parent);
+  CREATE TABLE child () INHERITS (parent);
   CREATE TABLE root (k int, v int) PARTITION BY LIST (k);
   CREATE TABLE s.middle PARTITION OF root DEFAULT PARTITION BY LIST (k);
   CREATE TABLE leaf PARTITION OF s.middle DEFAULT;
@@ -80,8 +80,8 @@ describe('publishingOf', () => {
     ['t', 'leaves', undefined],
     ['unlogged', 'everything of_schema', undefined],
     ['materialized', 'everything of_schema', undefined],
-    ['heir', 'of_parent', undefined],
-    ['heir', 'all_roots', `heir(a) ${ALL}`],
+    ['child', 'of_parent', undefined],
+    ['child', 'all_roots', `child(a) ${ALL}`],
     ['root', 'leaves everything', undefined],
     ['root', 'via_root', 'root(v) update | k = 2'],
     ['leaf', 'of_schema', `leaf(k,v) ${ALL}`],
