@@ -6,6 +6,7 @@ import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
+import { productImports } from './test/support/bundle/product-imports.ts';
 import { directExports } from './test/support/direct-exports.ts';
 import { SlowestFiles } from './test/support/slowest-files.ts';
 
@@ -42,9 +43,17 @@ const SHARED = {
     'test/support/equal-bytes.ts',
     'test/support/late-optimization.ts',
     'test/support/property-seed.ts',
+    'test/support/bundle/load-bundle.ts',
   ],
   // A worker loads the product once for all its files.
   isolate: false,
+  // Workers trade memory for fewer garbage collections, and do not compile rarely used code twice.
+  execArgv: [
+    '--min-semi-space-size=32',
+    '--max-semi-space-size=32',
+    '--heap-growing-percent=200',
+    '--no-flush-bytecode',
+  ],
   restoreMocks: true,
   unstubEnvs: true,
   // Transformed modules are kept on disk, which halves the startup time of every run after the first.
@@ -74,6 +83,7 @@ class LongFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     reporters: process.env['CI'] === undefined ? ['default'] : ['default', new SlowestFiles()],
+    globalSetup: 'test/support/bundle/build-bundle.ts',
     maxWorkers: '100%',
     sequence: { sequencer: LongFirst },
     projects: [
@@ -88,6 +98,6 @@ export default defineConfig({
           benchmark: { include: ['bench/micro/**/*.bench.ts'] },
         },
       },
-    ].map((project) => ({ ...project, plugins: [directExports()] })),
+    ].map((project) => ({ ...project, plugins: [productImports(), directExports()] })),
   },
 });

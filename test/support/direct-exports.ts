@@ -1,7 +1,8 @@
 /**
  * A Vite plugin that makes calls between modules as fast in tests as in the product. Vitest represents a module as a
  * dictionary of getters, so every use of an import costs a hash lookup and a call, and V8 cannot inline it. Once a
- * module has run, this plugin turns its getters into plain properties. `vi.spyOn` can still replace them.
+ * module has run, this plugin turns its getters into plain properties. `vi.spyOn` can still replace them. It
+ * matters for the tests' helpers, and for the product when that is not bundled (`bundle/product-imports.ts`).
  */
 import type { Plugin } from 'vitest/config';
 
