@@ -120,7 +120,7 @@ it.for(RELEASES)(
   'is upgraded from version $version node by node without losing data',
   { timeout: 300_000 },
   async ({ version, commit }, { skip }) => {
-    const program = releasedProgram(commit);
+    const program = await releasedProgram(commit);
     if (program === undefined) skip('this clone has no history back to that release');
     cluster = await ProcessCluster.start({ program });
     const bank = new BankWorkload(cluster);

@@ -5,14 +5,14 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import process from 'node:process';
+import { build } from 'rolldown';
 import { ROOT } from './project-root.ts';
 
-const PARTS = ['src', 'sql', 'storage', 'cluster', 'bench', 'test'];
-const FILES = ['package.json', 'tsconfig.json', 'tsconfig.build.json'];
+const PARTS = ['src', 'sql', 'storage', 'cluster', 'bench'];
+const FILES = ['package.json', 'tsconfig.json'];
 
 /** Returns the path of that commit's `quorate.js`, or undefined if the clone does not contain the commit. */
-export function releasedProgram(commit: string): string | undefined {
+export async function releasedProgram(commit: string): Promise<string | undefined> {
   const dir = path.join(ROOT, 'node_modules', '.cache', `quorate-${commit}`);
   const main = path.join(dir, 'dist/src/bin/quorate.js');
   if (fs.existsSync(main)) return main;
@@ -21,13 +21,15 @@ export function releasedProgram(commit: string): string | undefined {
   fs.mkdirSync(path.dirname(dir), { recursive: true });
   const made = fs.mkdtempSync(`${dir}-`);
   execFileSync('tar', ['-x', '-C', made], { input: source });
-  const compiler = path.join(ROOT, 'node_modules/typescript-native/bin/tsc');
-  execFileSync(process.execPath, [
-    compiler,
-    '--noCheck',
-    '-p',
-    path.join(made, 'tsconfig.build.json'),
-  ]);
+  // Bundled, a node starts several times faster than from a thousand modules.
+  await build({
+    cwd: made,
+    input: 'src/bin/quorate.ts',
+    platform: 'node',
+    logLevel: 'silent',
+    external: (name, importer) => importer !== undefined && /^[^./]/.test(name),
+    output: { dir: path.join(made, 'dist/src/bin') },
+  });
   fs.rmSync(dir, { recursive: true, force: true });
   fs.renameSync(made, dir);
   return main;
