@@ -26,7 +26,14 @@ const docs = [
   ...fs.readdirSync(root).filter((name) => name.endsWith('.md')),
   ...['docs', 'bench', 'test'].flatMap((dir) => filesUnder(dir, /\.md$/)),
 ];
-const read = (file: string): string => fs.readFileSync(path.join(root, file), 'utf8');
+const texts = new Map<string, string>();
+
+function read(file: string): string {
+  const text = texts.get(file) ?? fs.readFileSync(path.join(root, file), 'utf8');
+  texts.set(file, text);
+  return text;
+}
+
 const proseOf = (file: string): string => read(file).replace(/```[\s\S]*?```/g, '');
 
 const LINE_MAX = 120;
@@ -111,11 +118,11 @@ describe('tidy', () => {
   });
 
   it('no directory has two nearly identical file names', () => {
-    const alike = sources.flatMap((file) =>
-      sources
-        .filter((other) => file < other && path.dirname(file) === path.dirname(other))
-        .filter((other) => areAlike(path.parse(file).name, path.parse(other).name))
-        .map((other) => `${file}, ${other}`),
+    const parsed = sources.map((file) => ({ file, ...path.parse(file) }));
+    const alike = parsed.flatMap((a) =>
+      parsed
+        .filter((b) => a.dir === b.dir && a.file < b.file && areAlike(a.name, b.name))
+        .map((b) => `${a.file}, ${b.file}`),
     );
     expect(alike).toEqual([]);
   });
@@ -182,7 +189,9 @@ describe('tidy', () => {
     const wrong: string[] = [];
     for (const [, id = '', paragraph = ''] of read(PROTOCOL).matchAll(RULE)) {
       const mention = new RegExp(`\\b${id}\\b`);
-      const mentioning = sources.filter((file) => mention.test(read(file)));
+      const mentioning = sources.filter(
+        (file) => read(file).includes(id) && mention.test(read(file)),
+      );
       const kept = paragraph.slice(paragraph.search(/\bKept\s/));
       const names = [...kept.matchAll(/`([\w./-]+\.ts)`/g)].map(([, name]) => `/${name}`);
       if (names.length === 0) wrong.push(`${id}: no file is named`);

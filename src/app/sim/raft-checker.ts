@@ -8,7 +8,7 @@
  *
  * Only entries in memory are inspected. Entries far below the commit index were checked earlier.
  */
-import { createHash } from 'node:crypto';
+import { crc32 } from 'node:zlib';
 import type { RangeId } from '../../base/ids.ts';
 import type { RaftNode } from '../../../cluster/raft/raft-node.ts';
 import type { EmbeddedCluster } from './cluster.ts';
@@ -19,7 +19,7 @@ const REMEMBERED_MAX = 4000;
 
 /** Fingerprint of a log entry, as first observed on some node. */
 interface Seen {
-  readonly hash: string;
+  readonly hash: number;
   readonly prevTerm: number | undefined;
 }
 
@@ -106,7 +106,7 @@ function checkLog(range: RangeId, logs: RangeLogs, id: number, raft: RaftNode): 
   const from = Math.min(logs.looked.get(id) ?? 0, raft.commitIndex);
   logs.looked.set(id, raft.commitIndex);
   for (const { index, term, data } of raft.entriesAfter(from)) {
-    const hash = createHash('md5').update(data).digest('base64');
+    const hash = crc32(data);
     const prevTerm = raft.termAt(index - 1);
     const key = `${index}/${term}`;
     const seen = logs.entries.get(key);
