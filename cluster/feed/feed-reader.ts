@@ -28,7 +28,7 @@ import {
   type Timestamp,
 } from '../../src/base/timestamp.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
-import type { FeedAnswer, PulledSpan } from '../protocol/bodies/feeds.ts';
+import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { decodeRuns, IN_COMMIT_ORDER, SectionReader, type ChangeRun } from './change-runs.ts';
@@ -58,6 +58,13 @@ interface Link {
   /** When the last answer arrived, and how long to wait after it. */
   answeredMs: number;
   pauseMs: number;
+}
+
+/** A part of a section up to the key `end`, whose changes at or below `known` were received earlier. */
+interface Overlap {
+  readonly section: FeedSection;
+  readonly end: Key;
+  readonly known: Timestamp;
 }
 
 /** The interval at which a feed that is not prompt pulls. Closed timestamps advance at the same rate. */
@@ -285,28 +292,43 @@ export class FeedReader implements KvFeed {
       if (answer === undefined) continue;
       link.answer = undefined;
       link.pull = undefined;
-      await this.#spool.add(this.#newChanges(node, link, answer));
+      const overlaps = this.#advance(node, link, answer);
+      if (answer.hasMore && node !== this.#ports.self) {
+        // The leader reads its next page while this one is sorted.
+        this.#checkOpen();
+        this.#pull();
+        await run(this.#work.yieldNow());
+      }
+      await this.#spool.add(this.#runsOf(overlaps));
     }
   }
 
-  /** Advances the frontier, and returns those changes of the answer that no other answer has brought. */
-  #newChanges(from: NodeId, link: Link, { sections }: FeedAnswer): ChangeRun[] {
-    const runs: ChangeRun[] = [];
-    let reading: SectionReader | undefined;
+  /** Advances the frontier, and returns the parts of the answer that have changes. */
+  #advance(from: NodeId, link: Link, { sections }: FeedAnswer): Overlap[] {
+    const overlaps: Overlap[] = [];
     const now = this.#ports.env.clock.monotonicMs();
     const hasRisen = this.#frontier.advance(from, sections, now, (section, end, known) => {
       if (known < (section.threshold ?? TS_ZERO)) {
         throw new KvError('too_old', 'changes that the feed needs have been garbage collected');
       }
-      if (section.changes === undefined) return;
+      if (section.changes !== undefined) overlaps.push({ section, end, known });
+    });
+    if (!hasRisen) link.pauseMs = Math.max(link.pauseMs, RETRY_MS);
+    return overlaps;
+  }
+
+  /** Returns the changes that no other answer has brought. */
+  #runsOf(overlaps: readonly Overlap[]): ChangeRun[] {
+    const runs: ChangeRun[] = [];
+    let reading: SectionReader | undefined;
+    for (const { section, end, known } of overlaps) {
       if (reading?.section !== section) reading = new SectionReader(section);
       reading.takeRuns(end, known, runs);
-    });
+    }
     for (const { ts, bytes } of runs) {
       this.#spooledBytes += bytes.length;
       this.#newest = maxTimestamp(this.#newest, ts);
     }
-    if (!hasRisen) link.pauseMs = Math.max(link.pauseMs, RETRY_MS);
     return runs;
   }
 }

@@ -200,7 +200,7 @@ export function encodeHead(version: VersionInfo): Buffer {
 export function decodeHead(value: Buffer): VersionInfo {
   return {
     ts: headTimestamp(value),
-    attemptId: value.toString('latin1', 1 + TS_BYTES, HEAD_PREFIX_BYTES) as AttemptId,
+    attemptId: value.latin1Slice(1 + TS_BYTES, HEAD_PREFIX_BYTES) as AttemptId,
     value: headValue(value),
   };
 }

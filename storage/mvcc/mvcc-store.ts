@@ -352,17 +352,8 @@ export class MvccStore implements Mvcc {
     const { span, after } = query;
     const isRecent = this.hasChangesInMemory(span, after) !== undefined;
     const engine = isRecent ? undefined : this.#engine.withNewer(span, after);
-    const sources = { tables: this.#tables(), engine, history: this.#engine };
-    return readChanges({ ...sources, recentAt: (key, ts) => this.#recentAt(key, ts) }, query);
-  }
-
-  /** Like `versionAt`, but instead of reading the history it returns whether that is necessary. */
-  #recentAt(key: Key, ts: Timestamp): [VersionInfo | undefined, boolean] {
-    const best = this.#inMemory(key, ts);
-    const stored = this.#isFinalInMemory(best) ? undefined : this.#engine.getSync(headKey(key));
-    const head = stored && decodeHead(stored);
-    const isTooNew = head !== undefined && head.ts > ts;
-    return [newerOf(best, isTooNew ? undefined : head), isTooNew];
+    const whole = this.#isEngineEmpty ? undefined : this.#engine;
+    return readChanges({ tables: this.#tables(), engine, whole }, query);
   }
 
   apply(

@@ -122,7 +122,7 @@ export interface KeyVersion {
   readonly value: Uint8Array | undefined;
   /** The value that this version replaced, if there was one and the query wants it. */
   old: Uint8Array | undefined;
-  /** The timestamp of `old`. */
+  /** The timestamp of the version that this one replaced, even if that was a tombstone. */
   oldTs?: Timestamp | undefined;
 }
 

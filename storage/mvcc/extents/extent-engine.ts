@@ -269,7 +269,8 @@ export class ExtentEngine implements Engine {
 
   /** Returns an engine with the span's versions above `afterTs`. It leaves out the extents if they are all older. */
   withNewer(span: Span, afterTs: number): Engine {
-    return this.allIn(span).every(({ ts }) => ts <= afterTs) ? this.loose : this;
+    const extents = this.allIn(span);
+    return extents.length > 0 && extents.every(({ ts }) => ts <= afterTs) ? this.loose : this;
   }
 
   firstIn(span: Span): Extent | undefined {

@@ -93,19 +93,6 @@ export class BulkRows {
     return undefined;
   }
 
-  /** Returns the first `count` keys in the span whose rows are newer than `afterTs`. */
-  keysNewer({ start, end }: Span, afterTs: Timestamp, count: number): Key[] {
-    const keys: Key[] = [];
-    for (const part of this.#parts.slice(this.#partFor(start), this.#partFor(end) + 1)) {
-      if (part.id.ts <= afterTs) continue;
-      const { writes, from, to } = part;
-      const low = writes.lowerBound(start, from, to);
-      const high = Math.min(writes.lowerBound(end, low, to), low + count - keys.length);
-      for (let index = low; index < high; index++) keys.push(writes.keyOf(index));
-    }
-    return keys;
-  }
-
   countIn(span: Span): number {
     let count = 0;
     for (let at = this.#partFor(span.start); at < this.#parts.length; at++) {

@@ -96,21 +96,22 @@ export class EntryBlocks {
     return undefined;
   }
 
-  /** Returns the first `count` keys in the span that have a version above `afterTs`, or a few more. */
-  keysNewer({ start, end }: Span, afterTs: number, count: number): Key[] {
+  /** Returns a forward cursor over the first `count` entries in the span with a version above `afterTs`, or a few more. */
+  cursorOverNewer({ start, end }: Span, afterTs: number, count: number): TableCursor {
     const blocks = this.#ordered();
-    const keys: Key[] = [];
-    const last = this.#blockFor(end);
-    for (let b = this.#blockFor(start); b <= last && keys.length < count; b++) {
+    const entries: number[] = [];
+    const first = this.#blockFor(start);
+    const last = this.#blockFor(end, first);
+    for (let b = first; b <= last && entries.length < count; b++) {
       const block = blocks[b];
       if (block === undefined || block.tsMax <= afterTs) continue;
-      for (const entry of block.entries) {
-        if (this.#entries.newestTs(entry) <= afterTs) continue;
-        const key = this.#entries.keyOf(entry);
-        if (start <= key && key < end) keys.push(key);
-      }
+      const from = b === first ? this.#lowerBound(block.entries, start) : 0;
+      const to = b === last ? this.#lowerBound(block.entries, end, from) : Infinity;
+      for (const entry of block.entries.slice(from, to))
+        if (this.#entries.newestTs(entry) > afterTs) entries.push(entry);
     }
-    return keys;
+    const found = { entries, tsMax: TS_MAX, section: { tsMax: TS_MAX } };
+    return new BlockCursor(this.#entries, [found], { block: 0, index: 0, step: 1 });
   }
 
   #newerIn(entries: readonly number[], afterTs: number, step: 1 | -1): Key | undefined {

@@ -220,12 +220,15 @@ export class Memtable {
   }
 
   /**
-   * Returns keys in the span that have a version above `afterTs`, unsorted and with duplicates. They include the first
-   * `count` such keys.
+   * Returns a forward cursor over the keys in the span that have a version above `afterTs`. It is valid for the first
+   * `count` keys, and may go on past the end of the span.
    */
-  keysNewer(span: Span, afterTs: Timestamp, count: number): Key[] {
-    const entries = this.#blocks.keysNewer(span, afterTs, count);
-    return entries.concat(this.#bulk.keysNewer(span, afterTs, count));
+  cursorOverNewer(span: Span, afterTs: Timestamp, count: number): TableCursor {
+    return new MergedCursor(
+      this.#blocks.cursorOverNewer(span, afterTs, count),
+      this.#bulk.cursorOver(span.start, ({ id }) => id.ts > afterTs),
+      false,
+    );
   }
 
   /** Returns the last key in the span that has a version above `afterTs`. */

@@ -20,30 +20,45 @@ import {
   historyAtOrBelow,
 } from '../mvcc-key.ts';
 import type { ChangePage, ChangeQuery, KeyVersion } from '../mvcc-types.ts';
-import { addOldValues, type OldValueSources, type Version } from './old-values.ts';
+import { newerMem } from './mvcc-scan.ts';
+import { addOldValues } from './old-values.ts';
 import { MergedVersionStream } from './version-stream.ts';
 
-export interface ChangeSources extends OldValueSources {
+export interface ChangeSources {
   readonly tables: readonly Memtable[];
-  /** Undefined if the memtables have every version of the interval. */
+  /** The engine to scan, which may leave out old extents. Undefined if the memtables have every change. */
   readonly engine: Engine | undefined;
+  /** The engine with all extents. Undefined if it has no versions. */
+  readonly whole: Engine | undefined;
 }
+
+type Version = Pick<KeyVersion, 'ts' | 'value'>;
 
 /** The size that a change counts for, apart from its key and values. It bounds the number of changes in a page. */
 const CHANGE_BYTES = 128;
 /** A scan of the engine ends after it has passed this many times the page size, even if it found no change. */
 const SCAN_FACTOR = 2;
+/** Small, because the rest of the last batch is read again for the next page. */
+const SCAN_BATCH = 128;
 const HISTORY_BATCH = 256;
 
 export async function readChanges(sources: ChangeSources, query: ChangeQuery): Promise<ChangePage> {
-  const { tables, engine } = sources;
+  const { engine, whole } = sources;
   const builder = new PageBuilder(query);
   const end =
     engine === undefined
-      ? addFromMemory(builder, tables, query)
-      : await addFromEngine(builder, tables, engine, query);
+      ? addFromMemory(builder, sources, query)
+      : await addFromEngine(builder, sources, engine, query);
   const page = builder.finish(end);
-  return query.wantsOld ? withOldValues(sources, page, builder.replaced, query.limitBytes) : page;
+  const uncertain = builder.uncertain.filter(({ key }) => key < page.end);
+  if (whole === undefined || uncertain.length === 0) return page;
+  const incomplete = uncertain[await addOldValues(whole, uncertain, query.limitBytes)];
+  let bytes = 0;
+  for (const [count, change] of page.changes.entries()) {
+    if (bytes >= query.limitBytes || change === incomplete) return cut(page, count);
+    bytes += sizeOf(change);
+  }
+  return page;
 }
 
 function sizeOf({ key, value, old }: KeyVersion): number {
@@ -63,8 +78,8 @@ function cut({ changes, upTo }: ChangePage, count: number): ChangePage {
 class PageBuilder {
   readonly #query: ChangeQuery;
   readonly #changes: KeyVersion[] = [];
-  /** For each change, the version that it has replaced: null if there is none, and undefined if it is unknown. */
-  readonly replaced: (Version | null | undefined)[] = [];
+  /** The changes whose old version may be in the engine. Each is the first of its key, and has the best known one. */
+  readonly uncertain: KeyVersion[] = [];
   #bytes = 0;
   #isOver = false;
 
@@ -76,19 +91,19 @@ class PageBuilder {
    * Adds those versions of a key that are in the interval. Returns false if the page is full. If `isComplete`, the
    * versions include the one before the interval, if there is one.
    */
-  add(key: Key, versions: Version[], isComplete = false): boolean {
-    const { after, upTo, limitBytes } = this.#query;
-    let last = after;
-    let previous: Version | null | undefined = isComplete ? null : undefined;
-    for (const version of versions.sort((a, b) => a.ts - b.ts)) {
-      const { ts } = version;
-      if (ts <= after && isComplete) previous = version;
+  add(key: Key, versions: Version[], isComplete: boolean): boolean {
+    const { after, upTo, limitBytes, wantsOld } = this.#query;
+    let previous: Version | undefined;
+    for (const { ts, value } of oldestFirst(versions)) {
+      if (ts > upTo) break;
       // A version can be both in a memtable and in the engine.
-      if (ts <= last || ts > upTo) continue;
-      last = ts;
-      this.replaced.push(previous);
-      previous = version;
-      const change = { key, ts, value: version.value, old: undefined, oldTs: undefined };
+      if (ts === previous?.ts) continue;
+      const old = wantsOld ? previous : undefined;
+      const change = { key, ts, value, old: old?.value, oldTs: old?.ts };
+      const isFirst = (previous?.ts ?? after) <= after;
+      previous = change;
+      if (ts <= after) continue;
+      if (wantsOld && isFirst && !isComplete) this.uncertain.push(change);
       this.#changes.push(change);
       this.#isOver = this.#bytes >= limitBytes;
       if (this.#isOver) return false;
@@ -104,20 +119,38 @@ class PageBuilder {
   }
 }
 
+/** Sorts in place. The versions are nearly always newest first, and reversing them is much faster than sorting. */
+function oldestFirst(versions: Version[]): Version[] {
+  for (let i = 1; i < versions.length; i++)
+    if (must(versions[i]).ts > must(versions[i - 1]).ts)
+      return versions.sort((a, b) => a.ts - b.ts);
+  return versions.reverse();
+}
+
 /** Returns the key below which all changes were added. */
-function addFromMemory(page: PageBuilder, tables: readonly Memtable[], query: ChangeQuery): Key {
-  const { span, after, limitBytes } = query;
+function addFromMemory(page: PageBuilder, sources: ChangeSources, query: ChangeQuery): Key {
+  const { span, after, limitBytes, wantsOld } = query;
   const countMax = Math.ceil(limitBytes / CHANGE_BYTES);
-  const keys = tables.flatMap((table) => table.keysNewer(span, after, countMax + 1)).sort();
-  let last: Key | undefined;
-  let count = 0;
-  for (const key of keys) {
-    if (key === last) continue;
-    if (count++ === countMax) return key;
-    last = key;
-    if (!page.add(key, versionsIn(tables, key, after))) break;
+  const tables = sources.tables.map((table) => {
+    return { table, cursor: table.cursorOverNewer(span, after, countMax + 1) };
+  });
+  for (let count = 0; ; count++) {
+    let key = span.end;
+    for (const { cursor } of tables)
+      if (cursor.key !== undefined && cursor.key < key) key = cursor.key;
+    if (key === span.end || count === countMax) return key;
+    const versions: Version[] = [];
+    let old: MemVersion | undefined;
+    for (const { table, cursor } of tables) {
+      const isChanged = cursor.key === key;
+      let at = isChanged ? cursor.newest() : wantsOld ? table.newest(key) : undefined;
+      for (; at !== undefined && at.ts > after; at = at.older) versions.push(at);
+      old = newerMem(old, at);
+      if (isChanged) cursor.move();
+    }
+    if (wantsOld && old !== undefined) versions.push(old);
+    if (!page.add(key, versions, old?.isHistorical === false)) return key;
   }
-  return span.end;
 }
 
 function versionsIn(tables: readonly Memtable[], key: Key, after: Timestamp): Version[] {
@@ -132,7 +165,7 @@ function versionsIn(tables: readonly Memtable[], key: Key, after: Timestamp): Ve
 /** Returns the key below which all changes were added. */
 async function addFromEngine(
   page: PageBuilder,
-  tables: readonly Memtable[],
+  { tables, whole }: ChangeSources,
   engine: Engine,
   query: ChangeQuery,
 ): Promise<Key> {
@@ -142,12 +175,13 @@ async function addFromEngine(
   const stream = new MergedVersionStream(tables, engine, query.span, -1);
   try {
     let versions: Version[] = [];
+    const mayLackOld = query.wantsOld && engine !== whole;
     const add = (at: Key): boolean =>
-      page.add(at, versions, query.wantsOld && hasChangeOnDisk(tables, at, versions, query.after));
+      page.add(at, versions, !mayLackOld || hasChangeOnDisk(tables, at, versions, query.after));
     let first: Key | undefined;
     let key: Key | undefined;
     let bytes = 0;
-    for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
+    for (let batch; (batch = await stream.next(SCAN_BATCH)) !== undefined;) {
       for (const version of batch) {
         if (key !== undefined && version.key !== key) {
           if (!add(key)) return version.key;
@@ -157,7 +191,7 @@ async function addFromEngine(
         first ??= key;
         if (bytes >= query.limitBytes * SCAN_FACTOR) {
           if (key !== first) return key;
-          page.add(key, await oldestOf(tables, { engine, snapshot }, key, query));
+          page.add(key, await oldestOf(tables, { engine, snapshot }, key, query), false);
           return keyAfter(key);
         }
         bytes += CHANGE_BYTES + key.length + (version.value?.length ?? 0);
@@ -217,19 +251,4 @@ async function oldestOf(
     await heads.close();
     await history.close();
   }
-}
-
-async function withOldValues(
-  sources: ChangeSources,
-  page: ChangePage,
-  replaced: PageBuilder['replaced'],
-  limitBytes: number,
-): Promise<ChangePage> {
-  const complete = await addOldValues(sources, page.changes, replaced, limitBytes);
-  let bytes = 0;
-  for (const [count, change] of page.changes.entries()) {
-    if (bytes >= limitBytes || count === complete) return cut(page, count);
-    bytes += sizeOf(change);
-  }
-  return page;
 }

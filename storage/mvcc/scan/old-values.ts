@@ -1,63 +1,99 @@
 /**
- * Adds to a page of changes the values that they have replaced. Most are known from the scan, or are in a memtable or a
- * head. The rest are read from the history together, because a cursor for each key would cost far more.
+ * Looks in the engine for the values that changes have replaced. Neighboring keys are read with one cursor, because a
+ * lookup for each key would cost far more.
  */
 import { must } from '../../../src/base/assert.ts';
-import { keyAfter, type Key } from '../../../src/base/span.ts';
-import { justBefore, type Timestamp } from '../../../src/base/timestamp.ts';
+import { keyAfter } from '../../../src/base/span.ts';
+import { justBefore } from '../../../src/base/timestamp.ts';
 import type { Engine } from '../../engine/engine.ts';
 import {
   decodeHistoryKey,
   decodeHistoryValue,
+  headKey,
+  headTimestamp,
+  headValue,
   historyAtOrBelow,
   historySpan,
+  keyOfHead,
 } from '../mvcc-key.ts';
 import type { KeyVersion } from '../mvcc-types.ts';
 
-export type Version = Pick<KeyVersion, 'ts' | 'value'>;
-
-export interface OldValueSources {
-  /** The whole engine, with all extents. */
-  readonly history: Engine;
-  /**
-   * Returns the newest version at or below `ts` in the memtables and the head, and whether the history may be newer.
-   */
-  readonly recentAt: (key: Key, ts: Timestamp) => [Version | undefined, boolean];
-}
-
 const BATCH_ENTRIES_MAX = 1024;
-/** A batch has this many entries for each key that the previous batch has answered. */
+/** A cursor is worth its cost if it passes at most this many entries for each wanted key. */
 const ENTRIES_PER_KEY = 4;
+/** The heads of fewer keys are looked up one by one. It is also the number of heads that a cursor reads at once. */
+const HEADS_AT_ONCE = 256;
 
 /**
- * `replaced` has the old version of each change: null if there is none, and undefined if it is unknown. Stops when the
- * old values reach `limitBytes`. Returns the number of changes that are complete, which is at least 1 if there are any.
+ * Replaces the old version of each change if the engine has a newer one. The changes have different keys, in order.
+ * Stops when the old values reach `limitBytes`. Returns the number of complete changes, which is at least 1.
  */
 export async function addOldValues(
-  { history, recentAt }: OldValueSources,
+  engine: Engine,
   changes: readonly KeyVersion[],
-  replaced: readonly (Version | null | undefined)[],
   limitBytes: number,
 ): Promise<number> {
-  const pending: number[] = [];
-  let count = 0;
   // All heads are read before the history. A checkpoint in between can then only add versions to it.
-  for (let bytes = 0; count < changes.length && bytes < limitBytes; count++) {
-    const change = must(changes[count]);
-    const known = replaced[count];
-    const [old, mayBeOutdated] =
-      known === undefined
-        ? recentAt(change.key, justBefore(change.ts))
-        : [known ?? undefined, false];
-    change.old = old?.value;
-    change.oldTs = old?.ts;
-    if (mayBeOutdated) pending.push(count);
-    bytes += old?.value?.length ?? 0;
+  const heads = new HeadReader(changes, limitBytes);
+  if (changes.length >= HEADS_AT_ONCE) await heads.scanWhileDense(engine);
+  heads.lookUpRest(engine);
+  const wanted = heads.inHistory.map((at) => must(changes[at]));
+  return heads.inHistory[await addFromHistory(engine, wanted, limitBytes)] ?? heads.done;
+}
+
+class HeadReader {
+  /** The number of changes whose head was read. */
+  done = 0;
+  /** The positions of the changes whose head is too new to be the old version. */
+  readonly inHistory: number[] = [];
+  readonly #changes: readonly KeyVersion[];
+  #roomBytes: number;
+
+  constructor(changes: readonly KeyVersion[], limitBytes: number) {
+    this.#changes = changes;
+    this.#roomBytes = limitBytes;
   }
-  const wanted = pending.map((at) => must(changes[at]));
-  count = pending[await addFromHistory(history, wanted, limitBytes)] ?? count;
-  for (const change of changes) if (change.old === undefined) change.oldTs = undefined;
-  return count;
+
+  /** The change whose head is needed next. */
+  get #next(): KeyVersion | undefined {
+    return this.#roomBytes > 0 ? this.#changes[this.done] : undefined;
+  }
+
+  async scanWhileDense(engine: Engine): Promise<void> {
+    const [first, last] = [must(this.#changes[0]), must(this.#changes.at(-1))];
+    const cursor = engine.iterate(headKey(first.key), headKey(keyAfter(last.key)));
+    try {
+      while (this.#next !== undefined) {
+        const entries = await cursor.nextBatch(HEADS_AT_ONCE);
+        if (entries.length === 0) this.done = this.#changes.length;
+        const doneBefore = this.done;
+        for (const [engineKey, head] of entries) {
+          const key = keyOfHead(engineKey);
+          for (let next = this.#next; next !== undefined && next.key <= key; next = this.#next)
+            this.#record(next, next.key === key ? head : undefined);
+        }
+        if (entries.length > ENTRIES_PER_KEY * (this.done - doneBefore)) return;
+      }
+    } finally {
+      await cursor.close();
+    }
+  }
+
+  lookUpRest(engine: Engine): void {
+    for (let next = this.#next; next !== undefined; next = this.#next)
+      this.#record(next, engine.getSync(headKey(next.key)));
+  }
+
+  #record(change: KeyVersion, head: Buffer | undefined): void {
+    const at = this.done++;
+    if (head === undefined) return;
+    const ts = headTimestamp(head);
+    if (ts >= change.ts) this.inHistory.push(at);
+    else if (ts > (change.oldTs ?? -1)) {
+      [change.old, change.oldTs] = [headValue(head), ts];
+      this.#roomBytes -= head.length;
+    }
+  }
 }
 
 /** The changes have different keys, in order. Returns the number of those that it has completed. */

@@ -57,12 +57,17 @@ export class MergedVersionStream implements VersionStream {
     ].map((source) => ({ source, records: [], next: 0, isDone: false }));
   }
 
-  async next(): Promise<readonly VersionRecord[] | undefined> {
+  async next(countMax = BATCH_RECORDS): Promise<readonly VersionRecord[] | undefined> {
     const out: VersionRecord[] = [];
     let bytes = 0;
-    while (out.length < BATCH_RECORDS && bytes < BATCH_BYTES) {
-      const record = await this.#take();
+    while (out.length < countMax && bytes < BATCH_BYTES) {
+      for (const buffered of this.#sources)
+        if (buffered.next >= buffered.records.length && !buffered.isDone) await refill(buffered);
+      const record = this.#take();
       if (record === undefined) break;
+      // A version can be in several sources.
+      if (this.#last !== undefined && !comesBefore(this.#last, record)) continue;
+      this.#last = record;
       if (record.ts <= this.#afterTs) continue;
       out.push(record);
       bytes += record.key.length + (record.value?.length ?? 0);
@@ -75,26 +80,19 @@ export class MergedVersionStream implements VersionStream {
     await this.#snapshot.close();
   }
 
-  /** Returns the next version in merge order, skipping duplicates. */
-  async #take(): Promise<VersionRecord | undefined> {
-    for (;;) {
-      let best: Buffered | undefined;
-      let bestRecord: VersionRecord | undefined;
-      for (const buffered of this.#sources) {
-        if (buffered.next >= buffered.records.length && !buffered.isDone) await refill(buffered);
-        const record = buffered.records[buffered.next];
-        if (record === undefined) continue;
-        if (bestRecord !== undefined && !comesBefore(record, bestRecord)) continue;
-        best = buffered;
-        bestRecord = record;
-      }
-      if (best === undefined || bestRecord === undefined) return undefined;
-      best.next++;
-      const last = this.#last;
-      if (last !== undefined && !comesBefore(last, bestRecord)) continue;
-      this.#last = bestRecord;
-      return bestRecord;
+  /** Removes the first version in merge order. Every source must have a buffered version, or have ended. */
+  #take(): VersionRecord | undefined {
+    let best: Buffered | undefined;
+    let bestRecord: VersionRecord | undefined;
+    for (const buffered of this.#sources) {
+      const record = buffered.records[buffered.next];
+      if (record === undefined) continue;
+      if (bestRecord !== undefined && !comesBefore(record, bestRecord)) continue;
+      best = buffered;
+      bestRecord = record;
     }
+    if (best !== undefined) best.next++;
+    return bestRecord;
   }
 }
 
@@ -116,7 +114,7 @@ class TableSource implements Source {
       const { key } = cursor;
       if (key === undefined || key >= this.#end) break;
       for (let at = cursor.newest(); at !== undefined; at = at.older) {
-        records.push({ key, ...at.info() });
+        records.push({ key, ts: at.ts, attemptId: at.attemptId, value: at.value });
       }
       this.#position = keyAfter(key);
       cursor.move();
@@ -148,12 +146,14 @@ function open(
   return engine.iterate(start, end, { snapshot });
 }
 
-function headRecord(engineKey: string, value: Buffer): VersionRecord {
-  return { key: keyOfHead(engineKey), ...decodeHead(value) };
+function headRecord(engineKey: string, head: Buffer): VersionRecord {
+  const { ts, attemptId, value } = decodeHead(head);
+  return { key: keyOfHead(engineKey), ts, attemptId, value };
 }
 
 function historyRecord(engineKey: string, value: Buffer): VersionRecord {
-  return { ...decodeHistoryKey(engineKey), value: decodeHistoryValue(value) };
+  const { key, ts, attemptId } = decodeHistoryKey(engineKey);
+  return { key, ts, attemptId, value: decodeHistoryValue(value) };
 }
 
 async function refill(buffered: Buffered): Promise<void> {

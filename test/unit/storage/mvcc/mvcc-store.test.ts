@@ -517,3 +517,39 @@ describe('size', () => {
     expect(await store.sizeOf(prefixSpan('b' as Key))).toBe(0);
   });
 });
+
+describe('old values of many changes', () => {
+  const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;
+  const COUNT = 4000;
+
+  // Each case names the keys that exist before the interval, and those that change in it.
+  it.each([
+    ['all keys', () => true, () => true],
+    ['new keys among old ones', (i) => i % 3 > 0, () => true],
+    ['new keys after the last old one', (i) => i < 700, () => true],
+    ['dense keys, then sparse ones', () => true, (i) => i < 600 || i % 50 === 0],
+  ] as [string, (i: number) => boolean, (i: number) => boolean][])(
+    'are found for %s, before and after the changes reach the engine',
+    async (_, exists, isChanged) => {
+      const all = Array.from({ length: COUNT }, (_each, i) => i);
+      for (const i of all.filter(exists)) put(keyOf(i), `old ${i} ${'x'.repeat(200)}`, 1);
+      await checkpoint();
+      await checkpoint();
+      for (const i of all.filter(isChanged)) put(keyOf(i), 'new', 2);
+      const expected = all.filter(isChanged).map((i) => [keyOf(i), exists(i) ? i : undefined]);
+      for (let checkpoints = 0; checkpoints < 3; checkpoints++) {
+        const found: unknown[] = [];
+        for (let span = ALL; span.start < span.end;) {
+          const [after, upTo] = [1, 2] as [Timestamp, Timestamp];
+          const query = { span, after, upTo, wantsOld: true, limitBytes: 100_000 };
+          const { changes, end } = await store.changes(query);
+          for (const { key, old } of changes)
+            found.push([key, old && Number(Buffer.from(old).toString().split(' ')[1])]);
+          span = { start: end, end: span.end };
+        }
+        expect(found).toEqual(expected);
+        await checkpoint();
+      }
+    },
+  );
+});
