@@ -92,7 +92,10 @@ export function copyLineWriter(format: TextCopyFormat, columns: readonly string[
   const write = format.format === 'text' ? textField(format) : csvField(format, columns);
   return (fields) => {
     const isOnly = fields.length === 1;
-    return fields.map((field, i) => write(field, i, isOnly)).join(format.delimiter) + '\n';
+    let line = '';
+    for (let i = 0; i < fields.length; i++)
+      line += (i === 0 ? '' : format.delimiter) + write(fields[i] ?? null, i, isOnly);
+    return line + '\n';
   };
 }
 
@@ -115,8 +118,11 @@ type FieldWriter = (field: string | null, index: number, isOnly: boolean) => str
 function textField(format: TextCopyFormat): FieldWriter {
   const { delimiter } = format;
   const special = new RegExp(`[\\b\\f\\n\\r\\t\\v\\\\${escapeForClass(delimiter)}]`, 'g');
+  // Most fields need no escape, and a test is much faster than a replacement that finds nothing.
+  const anySpecial = new RegExp(special.source);
   return (field) => {
     if (field === null) return format.null;
+    if (!anySpecial.test(field)) return field;
     return escaped(field, special, (c) => ESCAPES[c] ?? `\\${c}`, Infinity);
   };
 }
