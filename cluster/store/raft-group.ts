@@ -72,6 +72,8 @@ export interface GroupPorts {
    * member.
    */
   readonly isVotingMember: () => boolean;
+  /** Returns whether this node's checkpoints have fallen so far behind that it must not take more entries. */
+  readonly isOverfull: () => boolean;
 }
 
 export interface GroupOptions extends RaftOptions {
@@ -232,6 +234,12 @@ export class RaftGroup {
     // The replica may have started to campaign before it learned that it must not lead.
     if (makesLeader(message) && !this.#mayLead()) return;
     if (isCandidacy(message) && !this.#ports.isVotingMember()) return;
+    // A majority commits without waiting for a slow follower, whose memtable would grow without limit. To Raft this is a
+    // lost message, and the leader sends the entries again after a heartbeat.
+    if (message.kind === 'append' && message.entries.length > 0 && this.#ports.isOverfull()) {
+      reached('raft: a follower with a full memtable ignored entries');
+      return;
+    }
     // Replies to the last ordinary heartbeats can arrive after the range has quiesced, and must not wake it.
     if (message.kind !== 'heartbeatReply' || message.abstains === true) this.wake();
     this.#setNow();

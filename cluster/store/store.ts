@@ -557,6 +557,7 @@ export class Store {
       requestSnapshot,
       onFatal,
       isVotingMember,
+      isOverfull: () => this.#ports.mvcc.isOverfull(),
       schedule: (group) => this.#schedule(group),
       onSplit: (right) => this.#addGroup(right, false),
       takeOver: (right) => this.departures.takeOver(right),

@@ -107,6 +107,8 @@ import { WriterLock } from './maintenance/writer-lock.ts';
 
 /** Writers wait while the active memtable is this many times its nominal size. */
 const FULL_FACTOR = 1.25;
+/** Followers stop taking entries at this size. It is higher, so that they rarely do while the leader is as slow. */
+const OVERFULL_FACTOR = 1.5;
 
 const MVCC_DEFAULTS: Omit<MvccOptions, keyof BulkSizes> = {
   tableBytesMax: 48 << 20,
@@ -445,6 +447,10 @@ export class MvccStore implements Mvcc {
     return this.#active.bytes >= this.#options.tableBytesMax * FULL_FACTOR;
   }
 
+  isOverfull(): boolean {
+    return this.#active.bytes >= this.#options.tableBytesMax * OVERFULL_FACTOR;
+  }
+
   whenNotFull(): Promise<void> {
     if (!this.isFull()) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -744,7 +750,7 @@ export class MvccStore implements Mvcc {
 
   #newWriter(): BatchWriter {
     const target = { engine: this.#engine, heads: this.#heads, lists: this.#lists };
-    return new BatchWriter(target, this.#scheduler, this.#options, () => this.#waiters.length > 0);
+    return new BatchWriter(target, this.#scheduler, this.#options, () => this.isFull());
   }
 
   async #exclusive<T>(step: () => Promise<T>): Promise<T> {

@@ -117,6 +117,8 @@ export interface Mvcc {
    */
   isFull(): boolean;
   whenNotFull(): Promise<void>;
+  /** Returns whether the active memtable is well above that limit, because writes that cannot wait keep coming. */
+  isOverfull(): boolean;
   /** Returns the estimated heap size of the memtables. */
   memoryBytes(): number;
 

@@ -9,6 +9,7 @@ import { tablePrefix } from '../../src/base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
+import { Setting } from './setting.ts';
 
 const VALUE = Buffer.alloc(1000);
 const WRITES = 60;
@@ -86,4 +87,34 @@ it('writes wait for a checkpoint when both memtables are full', async () => {
   };
   // The active and the frozen memtable can each reach 125% of the limit, plus one in-flight write per client.
   expect(await most()).toBeLessThan(2 * (1.25 * tableBytes + CLIENTS * WRITE_BYTES));
+});
+
+it('a follower with slow checkpoints falls behind instead of filling its memory', async () => {
+  const tableBytes = 50_000;
+  const setting = await Setting.start(13, { memoryTableBytes: tableBytes, checkpointSpreadMs: 0 });
+  const { world, cluster } = setting;
+  await world.run(1000);
+  const kv = must(cluster.kv(setting.leader));
+  const slow = cluster.at(setting.others[0]);
+  const batch = slow.engine.batch.bind(slow.engine);
+  slow.engine.batch = async (writes, options) => {
+    await new Promise<void>((resolve) => world.after(4 * CHECKPOINT_MS, resolve));
+    await batch(writes, options);
+  };
+  const { mvcc } = must(slow.node);
+  const { signal } = new AbortController();
+  const count = 400;
+  let mostBytes = 0;
+  for (let i = 0; i < count; i++) {
+    const txn = kv.begin({ txnMaxBytes: 1 << 20, signal });
+    await world.settle(Promise.resolve(txn.put(keyIn(0, i), VALUE, undefined)));
+    await world.settle(Promise.resolve(txn.commit()));
+    mostBytes = Math.max(mostBytes, mvcc.memoryBytes());
+  }
+  expect(mostBytes).toBeGreaterThan(2 * tableBytes);
+  expect(mostBytes).toBeLessThan(4 * tableBytes);
+
+  slow.engine.batch = batch;
+  await world.run(10_000);
+  for (let i = 0; i < count; i++) expect(mvcc.newest(keyIn(0, i))).toBeDefined();
 });

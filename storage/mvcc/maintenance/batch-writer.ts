@@ -1,7 +1,7 @@
 /**
  * Collects engine writes into batches of bounded size. Each batch is synced (ENGINE-3) and followed by a yield to the
  * event loop. The caller calls `flush` when `isFull` is true. One flush is atomic, but a sequence of flushes is not.
- * While writers are blocked on a checkpoint, batches are larger, because most of the time goes to syncs.
+ * While the active memtable is full, batches are larger, because most of the time goes to syncs.
  *
  * All versions reach the engine through this class, which gives two guarantees:
  * - The head cache is invalidated as soon as a batch completes, before the caller continues.
@@ -26,7 +26,7 @@ export interface BatchLimits {
   readonly batchWritesMax: number;
 }
 
-/** Factor by which batches grow while writers are blocked. Such a batch takes about 10 ms of event-loop time. */
+/** Factor by which batches grow while the memtable is full. Such a batch takes about 10 ms of event-loop time. */
 const URGENT_FACTOR = 4;
 
 export interface BatchTarget {
