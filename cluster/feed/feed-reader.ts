@@ -27,6 +27,7 @@ import {
   TS_ZERO,
   type Timestamp,
 } from '../../src/base/timestamp.ts';
+import { yieldToEventLoop } from '../../storage/mvcc/maintenance/batch-writer.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
 import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
@@ -297,7 +298,7 @@ export class FeedReader implements KvFeed {
         // The leader reads its next page while this one is sorted.
         this.#checkOpen();
         this.#pull();
-        await run(this.#work.yieldNow());
+        await yieldToEventLoop(this.#ports.env.scheduler);
       }
       await this.#spool.add(this.#runsOf(overlaps));
     }

@@ -234,8 +234,8 @@ export class RaftGroup {
     // The replica may have started to campaign before it learned that it must not lead.
     if (makesLeader(message) && !this.#mayLead()) return;
     if (isCandidacy(message) && !this.#ports.isVotingMember()) return;
-    // A majority commits without waiting for a slow follower, whose memtable would grow without limit. To Raft this is a
-    // lost message, and the leader sends the entries again after a heartbeat.
+    // A majority commits without waiting for a slow follower, whose memtable would grow without limit. To Raft this is
+    // a lost message, and the leader sends the entries again after a heartbeat.
     if (message.kind === 'append' && message.entries.length > 0 && this.#ports.isOverfull()) {
       reached('raft: a follower with a full memtable ignored entries');
       return;

@@ -96,7 +96,9 @@ export class EntryBlocks {
     return undefined;
   }
 
-  /** Returns a forward cursor over the first `count` entries in the span with a version above `afterTs`, or a few more. */
+  /**
+   * Returns a forward cursor over the first `count` entries in the span with a version above `afterTs`, or a few more.
+   */
   cursorOverNewer({ start, end }: Span, afterTs: number, count: number): TableCursor {
     const blocks = this.#ordered();
     const entries: number[] = [];

@@ -54,8 +54,8 @@ class HeadReader {
     this.#roomBytes = limitBytes;
   }
 
-  /** The change whose head is needed next. */
-  get #next(): KeyVersion | undefined {
+  /** Returns the change whose head is needed next. */
+  #next(): KeyVersion | undefined {
     return this.#roomBytes > 0 ? this.#changes[this.done] : undefined;
   }
 
@@ -63,13 +63,13 @@ class HeadReader {
     const [first, last] = [must(this.#changes[0]), must(this.#changes.at(-1))];
     const cursor = engine.iterate(headKey(first.key), headKey(keyAfter(last.key)));
     try {
-      while (this.#next !== undefined) {
+      while (this.#next() !== undefined) {
         const entries = await cursor.nextBatch(HEADS_AT_ONCE);
         if (entries.length === 0) this.done = this.#changes.length;
         const doneBefore = this.done;
         for (const [engineKey, head] of entries) {
           const key = keyOfHead(engineKey);
-          for (let next = this.#next; next !== undefined && next.key <= key; next = this.#next)
+          for (let next = this.#next(); next !== undefined && next.key <= key; next = this.#next())
             this.#record(next, next.key === key ? head : undefined);
         }
         if (entries.length > ENTRIES_PER_KEY * (this.done - doneBefore)) return;
@@ -80,7 +80,7 @@ class HeadReader {
   }
 
   lookUpRest(engine: Engine): void {
-    for (let next = this.#next; next !== undefined; next = this.#next)
+    for (let next = this.#next(); next !== undefined; next = this.#next())
       this.#record(next, engine.getSync(headKey(next.key)));
   }
 
