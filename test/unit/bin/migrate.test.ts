@@ -8,7 +8,6 @@ import { Checksum, splitRows } from '../../../src/bin/commands/migrate/compare/c
 import { compareTables } from '../../../src/bin/commands/migrate/compare/compare-tables.ts';
 import { takeSnapshot } from '../../../src/bin/commands/migrate/compare/snapshots.ts';
 import { listTables } from '../../../src/bin/commands/migrate/relations.ts';
-import { adaptStatement } from '../../../src/bin/commands/migrate/schema/adapt-statement.ts';
 import { parseDump } from '../../../src/bin/commands/migrate/schema/dump-entries.ts';
 import { loadSchema } from '../../../src/bin/commands/migrate/schema/load-schema.ts';
 import { findPgDump } from '../../../src/bin/commands/migrate/schema/pg-dump.ts';
@@ -143,18 +142,6 @@ describe('the schema', () => {
     const { findings, skipped } = await load('table public.tree', 'table public.odd');
     expect(formatFindings(findings)).toContain('0 problems and 2 warnings');
     expect(skipped.map(({ relation }) => relation)).toEqual(['101', '102', '103', '104']);
-  });
-
-  it('is adapted to the NOT NULL constraints of PostgreSQL 18', () => {
-    const create = (...lines: string[]): string =>
-      `CREATE TABLE public."a b" (${lines.map((line) => `\n    ${line}`).join()}\n)\nINHERITS (public.p);`;
-    expect(
-      adaptStatement(create('NOT NULL id', 'y int NOT NULL', 'CONSTRAINT n NOT NULL "x, y"')),
-    ).toEqual([
-      create('y int NOT NULL'),
-      'ALTER TABLE public."a b" ALTER "x, y" SET NOT NULL;',
-      'ALTER TABLE public."a b" ALTER id SET NOT NULL;',
-    ]);
   });
 
   it('needs a pg_dump that is new enough', async () => {

@@ -84,6 +84,7 @@ async function restart(
       takeOver: () => Promise.resolve(false),
       onMerged: () => undefined,
       isVotingMember,
+      isOverfull: () => false,
     },
     host,
     { state, log: ranges.get(state.rangeId), ticks: 0 },

@@ -46,7 +46,7 @@ export async function checkPublishing(
       const index = indexes.get(oid);
       return problem(
         `table ${name}`,
-        `${text} Publishing it would make the application's UPDATE and DELETE fail.`,
+        `${text} Publishing would make the application's UPDATE and DELETE fail.`,
         `Add a primary key that is not deferrable, or run in ${publisher.name}:`,
         `ALTER TABLE ${name} REPLICA IDENTITY ${index === undefined ? 'FULL' : `USING INDEX ${index}`}`,
       );
@@ -54,7 +54,7 @@ export async function checkPublishing(
   const isLogged = "relkind = 'r' AND relpersistence = 'p'";
   await check(
     `relkind = 'r' AND ${LACKS_IDENTITY} AND NOT ${HAS_DEFERRABLE_KEY}`,
-    setIdentity('The table has no replica identity.'),
+    setIdentity('No replica identity is set.'),
   );
   await check(
     `relkind = 'r' AND ${LACKS_IDENTITY} AND ${HAS_DEFERRABLE_KEY}`,

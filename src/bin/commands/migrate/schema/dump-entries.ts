@@ -1,6 +1,8 @@
 /** Divides the verbose output of pg_restore into one entry for each object. */
 import { StatementSplitter } from '../../sql/statement-splitter.ts';
-import { adaptStatement } from './adapt-statement.ts';
+
+/** Quorate has one way to store tables, and a statistics object has its table's owner. */
+const IGNORED = /^SET default_table(?:space|_access_method) |^ALTER STATISTICS .* OWNER TO /;
 
 export interface DumpEntry {
   readonly id: string;
@@ -41,7 +43,7 @@ export function parseDump(script: Buffer): Dump {
       // The only backslash commands are \restrict and \unrestrict, which protect psql.
       if (kind !== 'statement') continue;
       if (text === 'SET standard_conforming_strings = off;') splitter.hasStandardStrings = false;
-      statements.push(...adaptStatement(decoded(text)));
+      if (!IGNORED.test(text)) statements.push(decoded(text));
     }
   }
   return { preamble, entries: entries.map((entry) => withServerDependency(entry, entries)) };
