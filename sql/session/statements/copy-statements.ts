@@ -2,7 +2,6 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvCursor } from '../../../src/base/kv/kv-client.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -13,8 +12,6 @@ import type { CopyFormat } from '../../exec/copy/copy-options.ts';
 import { resolveCopyOptions } from '../../exec/copy/copy-options.ts';
 import { TextCopyWriter } from '../../exec/copy/copy-writer.ts';
 import type { Batch, Operator } from '../../exec/operator.ts';
-import { Yielder } from '../../exec/operator.ts';
-import type { RowReader } from '../../exec/tables/table-codec.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { ChangeScope } from '../../exec/triggers/statement-triggers.ts';
 import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
@@ -26,18 +23,14 @@ import { parseStatements } from '../../parser/parse.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { containsObjectNames } from '../../types/sql-type.ts';
+import { TableOutput } from './copy-table-output.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { execPorts, executionOf, lockOptions } from '../run/execution.ts';
 import type { HistoricalReads } from '../run/historical-reads.ts';
 import { planForHistoricalSchema } from '../run/historical-reads.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
 import { sourceOf } from '../run/planned-runner.ts';
-import type {
-  SessionContext,
-  CatalogContext,
-  SessionWith,
-  YieldContext,
-} from '../state/session-context.ts';
+import type { SessionContext, CatalogContext, SessionWith } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
@@ -385,42 +378,6 @@ function* copySource(
       },
     },
   };
-}
-
-/** Scans a table in key order, and returns the selected columns. */
-class TableOutput implements Operator {
-  readonly #ordinals: readonly number[];
-  readonly #read: RowReader;
-  readonly #cursor: KvCursor | undefined;
-  readonly #yielder: Yielder;
-
-  constructor(
-    ctx: YieldContext & Pick<SessionContext, 'block' | 'related' | 'settings'>,
-    table: TableDescriptor,
-    ordinals: readonly number[],
-  ) {
-    const codec = codecOf(table);
-    this.#ordinals = ordinals;
-    this.#read = codec.readerOf(ordinals);
-    ctx.related.countScans(table.id, 1);
-    this.#cursor = ctx.block?.txn.scan(codec.span, codec.fence);
-    this.#yielder = new Yielder(execPorts(ctx));
-  }
-
-  *next(): Steps<Batch | undefined> {
-    if (this.#cursor === undefined) return undefined;
-    const rows = yield* wait(this.#cursor.next());
-    if (rows === undefined) return undefined;
-    yield* this.#yielder.after(rows.length);
-    return rows.map((kvRow) => {
-      const row = this.#read(kvRow);
-      return this.#ordinals.map((ordinal) => row[ordinal] ?? null);
-    });
-  }
-
-  close(): void {
-    this.#cursor?.close();
-  }
 }
 
 /** Reads a table for COPY TO by running a SELECT on it. */

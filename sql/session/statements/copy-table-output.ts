@@ -1,0 +1,70 @@
+/** The rows of `COPY table TO`: a scan of the table in key order, which returns the selected columns. */
+import { must } from '../../../src/base/assert.ts';
+import type { KvCursor } from '../../../src/base/kv/kv-client.ts';
+import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import { wait, type Steps } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { Yielder, type Batch, type Operator } from '../../exec/operator.ts';
+import { nextParts } from '../../exec/tables/packed-parts.ts';
+import { codecOf, type RowReader } from '../../exec/tables/table-codec.ts';
+import type { Datum } from '../../types/datum.ts';
+import { execPorts } from '../run/execution.ts';
+import type { SessionContext, YieldContext } from '../state/session-context.ts';
+
+/** After this many rows, the scan continues with packed rows, which are much cheaper to read from disk. */
+const SHORT_TABLE_ROWS = 256;
+
+export class TableOutput implements Operator {
+  readonly #read: RowReader;
+  readonly #cursor: KvCursor | undefined;
+  readonly #yielder: Yielder;
+  #parts: PackedPart[] = [];
+  #rowCount = 0;
+
+  constructor(
+    ctx: YieldContext & Pick<SessionContext, 'block' | 'related' | 'settings'>,
+    table: TableDescriptor,
+    ordinals: readonly number[],
+  ) {
+    const codec = codecOf(table);
+    this.#read = codec.narrowReaderOf(ordinals);
+    ctx.related.countScans(table.id, 1);
+    this.#cursor = ctx.block?.txn.scan(codec.span, codec.fence);
+    this.#yielder = new Yielder(execPorts(ctx));
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#cursor === undefined) return undefined;
+    const batch = yield* this.#rowCount < SHORT_TABLE_ROWS
+      ? this.#nextRows(this.#cursor)
+      : this.#nextPacked(this.#cursor);
+    this.#rowCount += batch?.length ?? 0;
+    yield* this.#yielder.after(batch?.length ?? 0);
+    return batch;
+  }
+
+  *#nextRows(cursor: KvCursor): Steps<Batch | undefined> {
+    return (yield* wait(cursor.next()))?.map((row) => this.#read(row));
+  }
+
+  *#nextPacked(cursor: KvCursor): Steps<Batch | undefined> {
+    while (this.#parts.length === 0) {
+      const parts = yield* nextParts(cursor);
+      if (parts === undefined) return undefined;
+      this.#parts = parts.toReversed();
+    }
+    const { rows, from, to } = must(this.#parts.pop());
+    const { readPacked, width } = this.#read;
+    const batch: Batch = [];
+    for (let row = from; row < to; row++) {
+      const values = new Array<Datum>(width).fill(null);
+      readPacked(rows, row, values);
+      batch.push(values);
+    }
+    return batch;
+  }
+
+  close(): void {
+    this.#cursor?.close();
+  }
+}
