@@ -39,6 +39,7 @@ export class ExtentSnapshot implements EngineSnapshot {
 export class ExtentCursor implements EngineCursor {
   readonly #loose: Lookahead;
   readonly #packed: Lookahead;
+  readonly #blocks: BlockRows;
   /** The snapshot that this cursor must close, or undefined if the caller owns the snapshot. */
   readonly #ownSnapshot: EngineSnapshot | undefined;
   readonly #isReverse: boolean;
@@ -50,7 +51,8 @@ export class ExtentCursor implements EngineCursor {
     this.#loose = new Lookahead(
       engine.loose.iterate(start, end, { ...options, snapshot: snapshot.loose }),
     );
-    this.#packed = new Lookahead(new BlockHeads(engine, snapshot, span, this.#isReverse));
+    this.#blocks = new BlockRows(engine, snapshot, span, this.#isReverse);
+    this.#packed = new Lookahead(this.#blocks);
     this.#ownSnapshot = options.snapshot === undefined ? snapshot : undefined;
     this.#left = options.limit ?? Infinity;
   }
@@ -65,7 +67,7 @@ export class ExtentCursor implements EngineCursor {
       if (next === undefined) break;
       if (next === loose) this.#loose.advance();
       if (next[0] === packed?.[0]) this.#packed.advance();
-      entries.push(next);
+      entries.push(next === loose ? next : this.#blocks.asHead(next));
       bytes += next[1].length;
     }
     this.#left -= entries.length;
@@ -114,10 +116,10 @@ class Lookahead {
 }
 
 /**
- * Returns the rows of successive extents, encoded as heads. A batch consists of whole blocks, so it may be larger than
- * requested.
+ * Returns the rows of successive extents under the keys of their heads. A batch consists of whole blocks of one extent,
+ * so it may be larger than requested.
  */
-class BlockHeads implements EngineCursor {
+class BlockRows implements EngineCursor {
   readonly #engine: ExtentEngine;
   readonly #snapshot: ExtentSnapshot;
   readonly #span: Span;
@@ -138,8 +140,8 @@ class BlockHeads implements EngineCursor {
     for (let extent = this.#extent(); extent !== undefined; extent = this.#extent()) {
       this.#blocks ??= this.#open(extent, count);
       const blocks = await this.#blocks.nextBatch(Math.ceil(count / BLOCK_ROWS));
-      const heads = blocks.flatMap(([, block]) => this.#headsOf(block));
-      if (heads.length > 0) return heads;
+      const rows = blocks.flatMap(([, block]) => this.#rowsOf(block));
+      if (rows.length > 0) return rows;
       if (blocks.length > 0) continue;
       await this.close();
       this.#at += this.#isReverse ? -1 : 1;
@@ -151,6 +153,12 @@ class BlockHeads implements EngineCursor {
     const blocks = this.#blocks;
     this.#blocks = undefined;
     await blocks?.close();
+  }
+
+  /** Encodes a row of the last batch. This is left to the caller, because a newer head may hide the row. */
+  asHead([key, value]: EngineEntry): EngineEntry {
+    const { ts, attemptId } = must(this.#snapshot.extents[this.#at]);
+    return [key, encodeHead({ ts, attemptId, value })];
   }
 
   #extent(): Extent | undefined {
@@ -177,11 +185,10 @@ class BlockHeads implements EngineCursor {
     });
   }
 
-  #headsOf(block: Buffer): EngineEntry[] {
-    const { ts, attemptId } = must(this.#extent());
-    const heads = decodeBlock(block)
+  #rowsOf(block: Buffer): EngineEntry[] {
+    const rows = decodeBlock(block)
       .filter(({ key }) => spanContains(this.#span, key))
-      .map(({ key, value }): EngineEntry => [headKey(key), encodeHead({ ts, attemptId, value })]);
-    return this.#isReverse ? heads.reverse() : heads;
+      .map(({ key, value }): EngineEntry => [headKey(key), value]);
+    return this.#isReverse ? rows.reverse() : rows;
   }
 }
