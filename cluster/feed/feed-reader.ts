@@ -320,10 +320,11 @@ export class FeedReader implements KvFeed {
 
   /** Returns the changes that no other answer has brought. */
   #runsOf(overlaps: readonly Overlap[]): ChangeRun[] {
+    const { isByRank = false } = this.#options;
     const runs: ChangeRun[] = [];
     let reading: SectionReader | undefined;
     for (const { section, end, known } of overlaps) {
-      if (reading?.section !== section) reading = new SectionReader(section);
+      if (reading?.section !== section) reading = new SectionReader(section, isByRank);
       reading.takeRuns(end, known, runs);
     }
     for (const { ts, bytes } of runs) {

@@ -247,7 +247,7 @@ export class FeedServer {
       const isFence = spanContains(TABLES_SPAN, key) && isFenceKey(key, state.descriptor.start);
       if (!isFence || (wantsFences && isTablePrefix(key))) writeChange(out, change);
     }
-    return { start, end: page.end, resolved: page.upTo, changes: out.copy() };
+    return { start, end: page.end, resolved: page.upTo, changes: out.view() };
   }
 }
 

@@ -18,6 +18,7 @@ import {
   addMs,
   justBefore,
   maxTimestamp,
+  minTimestamp,
   TS_ZERO,
   type Timestamp,
 } from '../../src/base/timestamp.ts';
@@ -141,12 +142,15 @@ export class DatabaseFeed<Route> {
 
   /** Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. */
   async next(): Promise<DatabaseBatch> {
-    while (this.#received <= this.#resolved) await this.#receive();
-    const { changes, resolved } = await this.#order.take(this.#received);
+    // Changes arrive in the order of delivery, so a large transaction need not be sorted again unless it swaps keys.
+    while (this.#received <= this.#resolved && (this.#order.isEmpty || this.#swaps.isPending))
+      await this.#receive();
+    const upTo = (this.#received + Number(!this.#swaps.isPending)) as Timestamp;
+    const { changes, resolved } = await this.#order.take(upTo);
     // A closed spool looks empty, which must not pass for the end of a transaction.
     this.#checkOpen();
-    this.#resolved = resolved;
-    return { changes: changes.map((change) => this.#decode(change)), resolved };
+    this.#resolved = minTimestamp(resolved, this.#received);
+    return { changes: changes.map((change) => this.#decode(change)), resolved: this.#resolved };
   }
 
   /** Reaches a published timestamp within a few round trips. */
@@ -233,8 +237,8 @@ export class DatabaseFeed<Route> {
     this.#checkOpen();
     const spans = [this.#catalogSpan, ...this.#spans];
     const after = this.#fetchedTs;
-    const options = { spans, after, wantsOld: true, isPrompt: true, paceMs, purpose, signal };
-    this.#source = this.#ports.kv.feed(options);
+    const options = { spans, after, isPrompt: true, paceMs, purpose, signal };
+    this.#source = this.#ports.kv.feed({ ...options, wantsOld: true, isByRank: true });
     this.#source.resolveSoon(this.#wantedTs);
     return this.#source;
   }

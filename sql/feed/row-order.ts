@@ -3,12 +3,13 @@
  * updates and inserts, each by table and key. A consumer that applies them one by one then never has two rows with the
  * same unique key. Large transactions spill to scratch files.
  *
- * Changes arrive in key order, so it sorts runs of them: consecutive changes of one kind in one transaction.
+ * Changes of one kind arrive in key order, so it sorts runs of them: consecutive changes of one kind in one
+ * transaction.
  */
 import { bulkSizes } from '../../src/base/bulk-sizes.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
-import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
+import { rankOfChange, type FeedChange } from '../../src/base/kv/kv-feed.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -25,8 +26,9 @@ function sortKeyOf(ts: number): Key {
 }
 
 function rankOf({ value, old }: FeedChange): number {
-  if (value === undefined) return old === undefined ? 0 : 1;
-  return old === undefined ? 3 : 2;
+  // A truncate has neither value. It takes the place of the descriptor that caused it.
+  const [hasValue, hasOld] = [value !== undefined, old !== undefined];
+  return rankOfChange(hasValue || hasOld, hasValue, hasOld);
 }
 
 function writeValue(out: ByteWriter, value: Uint8Array | undefined): void {
@@ -51,7 +53,8 @@ function sizeOf({ key, value, old }: FeedChange): number {
 const IN_DELIVERY_ORDER: SpoolFormat<Run> = {
   keyOf: ({ rank, changes: [{ ts, key }] }) => `${sortKeyOf(ts)}${rank}${key}` as Key,
   sizeOf: ({ bytes }) => bytes,
-  write(out, { changes, bytes }) {
+  write(out, { rank, changes, bytes }) {
+    out.u8(rank);
     out.f64(changes[0].ts);
     out.varint(bytes);
     out.varint(changes.length);
@@ -62,13 +65,14 @@ const IN_DELIVERY_ORDER: SpoolFormat<Run> = {
     }
   },
   read(reader) {
+    const rank = reader.u8();
     const [ts, bytes, count] = [reader.f64() as Timestamp, reader.varint(), reader.varint()];
     const read = (): FeedChange => {
       return { key: reader.key(), ts, value: readValue(reader), old: readValue(reader) };
     };
     const changes: Run['changes'] = [read()];
     while (changes.length < count) changes.push(read());
-    return { rank: rankOf(changes[0]), changes, bytes };
+    return { rank, changes, bytes };
   },
 };
 
@@ -77,7 +81,7 @@ export class RowOrder {
   readonly #spool: SortedSpool<Run>;
   /** The runs since the last `flush`, and for each rank the one that can still grow. */
   #runs: Run[] = [];
-  readonly #open: (Run | undefined)[] = [undefined, undefined, undefined, undefined];
+  readonly #open: (Run | undefined)[] = [];
 
   constructor(scratch: ScratchFiles | undefined) {
     const memoryBytes = bulkSizes.feedSpoolBytes;
@@ -85,15 +89,19 @@ export class RowOrder {
   }
 
   /**
-   * Between two calls of `cut`, the changes of a transaction must ascend by key, and leave out none that comes later.
+   * Between two calls of `cut`, a transaction's changes of one rank must ascend by key, and leave out none that comes
+   * later.
    */
-  push(change: FeedChange): void {
-    const rank = rankOf(change);
+  push(change: FeedChange, rank = rankOf(change)): void {
     const run = this.#open[rank];
     if (run?.changes[0].ts === change.ts && run.bytes < bulkSizes.feedBatchBytes / RUNS_PER_BATCH) {
       run.changes.push(change);
       run.bytes += sizeOf(change);
     } else this.#runs.push((this.#open[rank] = { rank, changes: [change], bytes: sizeOf(change) }));
+  }
+
+  get isEmpty(): boolean {
+    return this.#spool.isEmpty;
   }
 
   cut(): void {

@@ -1,10 +1,11 @@
 /**
  * Replaces updates that could fail on a consumer. A transaction can swap the unique keys of two rows, and then no order
  * of its two net updates is valid. So if it changes a unique column in several rows of a table, each of those updates
- * becomes a delete and an insert. A single such update is safe, because deletes precede it and inserts follow it.
+ * becomes a delete in the update's place, and an insert at the end. A single such update is safe, because deletes
+ * precede it and inserts follow it.
  */
 import { must } from '../../src/base/assert.ts';
-import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
+import { RANK, type FeedChange } from '../../src/base/kv/kv-feed.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isExclusion } from '../catalog/tables/exclusion.ts';
@@ -60,28 +61,32 @@ export class UniqueSwaps {
       this.#order.cut();
       return;
     }
-    if (current.first !== undefined) this.#pushLate(split(current.first));
+    if (current.first !== undefined) this.#pushLate(current.first, true);
     current.first = undefined;
-    for (const each of split(change)) this.#order.push(each);
+    this.#pushSplit(change);
+  }
+
+  /** Whether a transaction that is not finished has updated a unique key, so that its order is not final. */
+  get isPending(): boolean {
+    return this.#current !== undefined;
   }
 
   /** Passes on the update that was held back, if its commit is at or below `ts`. */
   finishUpTo(ts: Timestamp): void {
     if (this.#current === undefined || this.#current.ts > ts) return;
-    if (this.#current.first !== undefined) this.#pushLate([this.#current.first]);
+    if (this.#current.first !== undefined) this.#pushLate(this.#current.first, false);
     this.#current = undefined;
   }
 
-  #pushLate(changes: readonly FeedChange[]): void {
+  #pushLate(update: FeedChange, isSplit: boolean): void {
     this.#order.cut();
-    for (const change of changes) this.#order.push(change);
+    if (isSplit) this.#pushSplit(update);
+    else this.#order.push(update);
     this.#order.cut();
   }
-}
 
-function split(update: FeedChange): FeedChange[] {
-  return [
-    { ...update, value: undefined },
-    { ...update, old: undefined },
-  ];
+  #pushSplit(update: FeedChange): void {
+    this.#order.push({ ...update, value: undefined }, RANK.update);
+    this.#order.push({ ...update, old: undefined }, RANK.insert + 1);
+  }
 }

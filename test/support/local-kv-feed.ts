@@ -1,11 +1,16 @@
 /** The feed of `LocalKv`. Every commit is resolved at once, and nothing is ever collected. */
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import { rankOfChange } from '../../src/base/kv/kv-feed.ts';
+import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import type { Span } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { LocalKv } from './local-kv.ts';
 
 const POLL_MS = 10;
+
+const rankOf = ({ key, value, old }: FeedChange): number =>
+  rankOfChange(key >= TABLES_SPAN.start, value !== undefined, old !== undefined);
 
 export class LocalFeed implements KvFeed {
   readonly #kv: LocalKv;
@@ -24,7 +29,13 @@ export class LocalFeed implements KvFeed {
   }
 
   async next(): Promise<FeedBatch> {
-    const { spans, wantsOld = false, wantsFences = false, signal } = this.#options;
+    const {
+      spans,
+      wantsOld = false,
+      wantsFences = false,
+      isByRank = false,
+      signal,
+    } = this.#options;
     while (this.#waiting.length === 0) {
       if (this.#isClosed || signal.aborted) throw new KvError('cancelled', 'the feed was closed');
       this.#upTo = this.#kv.now();
@@ -46,7 +57,7 @@ export class LocalFeed implements KvFeed {
           ...this.#kv.changesIn(span, this.#resolved),
         ])
         .map((change) => (wantsOld ? change : { ...change, old: undefined, oldTs: undefined }))
-        .sort((a, b) => a.ts - b.ts);
+        .sort((a, b) => a.ts - b.ts || (isByRank ? rankOf(a) - rankOf(b) : 0));
       break;
     }
     const changes = this.#waiting.splice(0, this.#kv.batchRows);

@@ -1,6 +1,6 @@
 /** The pulls of change feeds. Leaders keep no subscriptions: each pull says how far its reader has come. */
 import { ByteReader, type ByteWriter } from '../../../src/base/bytes.ts';
-import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
+import { rankOfChange, type FeedChange } from '../../../src/base/kv/kv-feed.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 
@@ -78,6 +78,11 @@ export function skipChange(reader: ByteReader): Timestamp {
   if ((flags & HAS_VALUE) !== 0) reader.skip(reader.varint());
   if ((flags & HAS_OLD) !== 0) reader.skip(reader.varint() + Float64Array.BYTES_PER_ELEMENT);
   return ts;
+}
+
+export function rankOfEncoded(bytes: Uint8Array, offset: number, isInTable: boolean): number {
+  const flags = bytes[offset] ?? 0;
+  return rankOfChange(isInTable, (flags & HAS_VALUE) !== 0, (flags & HAS_OLD) !== 0);
 }
 
 export function keyOfChange(bytes: Uint8Array, offset: number): Key {

@@ -20,6 +20,8 @@ export interface FeedOptions {
   readonly wantsOld?: boolean;
   /** Whether a schema change of a table whose prefix lies in the spans is delivered, as a change of that prefix. */
   readonly wantsFences?: boolean;
+  /** Whether the changes of a transaction are ordered by `rankOfChange` first. It needs `wantsOld`. */
+  readonly isByRank?: boolean;
   /**
    * A prompt feed delivers a commit within a few round trips, by closing timestamps on demand (FEED-2). Any other feed
    * is about a second behind, and adds almost no messages.
@@ -49,10 +51,21 @@ export interface FeedChange {
   readonly oldTs?: Timestamp | undefined;
 }
 
+/**
+ * The order in which a consumer can apply a transaction. Changes outside the tables, such as descriptors, are first.
+ */
+export const RANK = { catalog: 0, delete: 1, update: 2, insert: 3 } as const;
+
+export function rankOfChange(isInTable: boolean, hasValue: boolean, hasOld: boolean): number {
+  if (!isInTable) return RANK.catalog;
+  if (!hasValue) return RANK.delete;
+  return hasOld ? RANK.update : RANK.insert;
+}
+
 export interface FeedBatch {
   /**
-   * About a megabyte of changes at most, ordered by timestamp and then by key. Changes above `resolved` belong to one
-   * large transaction, which continues in the next batch.
+   * About a megabyte of changes at most, ordered by timestamp, optionally by rank, and by key. Changes above `resolved`
+   * belong to one large transaction, which continues in the next batch.
    */
   readonly changes: readonly FeedChange[];
   /** Every commit at or below this timestamp is complete with this batch. It never falls. */

@@ -275,6 +275,24 @@ describe('pgoutput', () => {
     });
   });
 
+  it('orders a transaction in the same way whether or not its first part is sent early', async () => {
+    const { kv, sql, read } = await setUp(`CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE, n int);
+      INSERT INTO t SELECT i, i, 0 FROM generate_series(2, 16, 2) i; ${ALL}`);
+    const after = kv.now();
+    await sql(`UPDATE t SET n = 1 WHERE id IN (2, 6, 12); UPDATE t SET u = -u WHERE id IN (4, 10);
+      DELETE FROM t WHERE id IN (8, 14); INSERT INTO t VALUES (1, 4, 0), (7, 7, 0), (15, 15, 0)`);
+    await sql(`UPDATE t SET n = 2 WHERE id IN (2, 6); UPDATE t SET u = 14 WHERE id = 4;
+      INSERT INTO t VALUES (3, -4, 0)`);
+    for (const batchRows of [1, 2, 3, 100]) {
+      vi.spyOn(kv, 'batchRows', 'get').mockReturnValue(batchRows);
+      const messages = await read(after, 'pgoutput', PGOUTPUT);
+      const changes = describePgoutput(messages.map(({ bytes }) => bytes))
+        .filter((line) => /^[IUD]/.test(line))
+        .map((line) => line.replace(/ t .\((\d+).*/, '$1'));
+      expect(changes.join(' ')).toBe('D8 D14 U2 D4 U6 D10 U12 I1 I7 I15 I4 I10 U2 U4 U6 I3');
+    }
+  });
+
   it('opens one feed for a backlog with many new tables', async () => {
     const { kv, time, sql, read } = await setUp(ALL);
     const after = kv.now();
