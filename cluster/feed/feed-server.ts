@@ -148,7 +148,9 @@ export class FeedServer {
     return { parts, lacksExpected };
   }
 
-  /** Whether the part may have changes to report. Writes elsewhere in its range do not count if that is cheap to tell. */
+  /**
+   * Whether the part may have changes to report. Writes elsewhere in its range do not count if that is cheap to tell.
+   */
   #hasNews(part: Part): boolean {
     if (!mayHaveChanges(part)) return false;
     return this.#ports.mvcc.hasChangesInMemory(part, part.after) ?? true;

@@ -283,7 +283,7 @@ describe('pgoutput', () => {
       DELETE FROM t WHERE id IN (8, 14); INSERT INTO t VALUES (1, 4, 0), (7, 7, 0), (15, 15, 0)`);
     await sql(`UPDATE t SET n = 2 WHERE id IN (2, 6); UPDATE t SET u = 14 WHERE id = 4;
       INSERT INTO t VALUES (3, -4, 0)`);
-    for (const batchRows of [1, 2, 3, 100]) {
+    for (let batchRows = 1; batchRows <= 14; batchRows++) {
       vi.spyOn(kv, 'batchRows', 'get').mockReturnValue(batchRows);
       const messages = await read(after, 'pgoutput', PGOUTPUT);
       const changes = describePgoutput(messages.map(({ bytes }) => bytes))
