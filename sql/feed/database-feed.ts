@@ -1,5 +1,6 @@
 /**
- * The row changes of a changing set of tables in one database, with the guarantees and the order of `row-feed.ts`.
+ * The row changes of a changing set of tables in one database, with the guarantees of `row-feed.ts`. The order is the
+ * same too, except for updates that are split (`SPLIT_IN_PLACE`).
  *
  * It follows all descriptors of the database in the same key-value feed as the rows. A commit that changes descriptors
  * is applied only when everything before it has been delivered, so each batch is decoded by the catalog as of its
@@ -33,7 +34,7 @@ import {
 } from './followed-tables.ts';
 import { decodeChange, isRowChange, truncateOf, type RowChange } from './row-change.ts';
 import { RowOrder } from './row-order.ts';
-import { UniqueSwaps } from './unique-swaps.ts';
+import { SPLIT_IN_PLACE, UniqueSwaps } from './unique-swaps.ts';
 
 export interface DatabaseFeedPorts extends SteadyFeedPorts {
   readonly kv: Pick<KvClient, 'advanceClock' | 'begin' | 'feed' | 'now'>;
@@ -120,7 +121,7 @@ export class DatabaseFeed<Route> {
     this.#catalogSpan = new DatabaseKeys(options.database).span('descriptors');
     this.#tables = tables;
     this.#order = new RowOrder(ports.scratch);
-    this.#swaps = new UniqueSwaps(this.#order);
+    this.#swaps = new UniqueSwaps(this.#order, SPLIT_IN_PLACE);
     this.#catalogTs = this.#fetchedTs = catalogTs;
     this.#received = this.#resolved = options.after;
   }

@@ -1,8 +1,7 @@
 /**
  * Replaces updates that could fail on a consumer. A transaction can swap the unique keys of two rows, and then no order
  * of its two net updates is valid. So if it changes a unique column in several rows of a table, each of those updates
- * becomes a delete in the update's place, and an insert at the end. A single such update is safe, because deletes
- * precede it and inserts follow it.
+ * becomes a delete and an insert. A single such update is safe, because deletes precede it and inserts follow it.
  */
 import { must } from '../../src/base/assert.ts';
 import { RANK, type FeedChange } from '../../src/base/kv/kv-feed.ts';
@@ -39,12 +38,22 @@ function compileTest(table: TableDescriptor): ChangeTest {
   };
 }
 
+interface SplitRanks {
+  readonly delete: number;
+  readonly insert: number;
+}
+
+/** For a feed that sends deletes before it has seen the updates: the delete keeps its place, and the insert is last. */
+export const SPLIT_IN_PLACE: SplitRanks = { delete: RANK.update, insert: RANK.insert + 1 };
+
 export class UniqueSwaps {
   readonly #order: RowOrder;
+  readonly #ranks: SplitRanks;
   /** The transaction and table of the last update of a unique key. `first` is held back while it is the only one. */
   #current: { ts: Timestamp; tableId: number; first: FeedChange | undefined } | undefined;
 
-  constructor(order: RowOrder) {
+  constructor(order: RowOrder, ranks: SplitRanks = RANK) {
+    this.#ranks = ranks;
     this.#order = order;
   }
 
@@ -86,7 +95,7 @@ export class UniqueSwaps {
   }
 
   #pushSplit(update: FeedChange): void {
-    this.#order.push({ ...update, value: undefined }, RANK.update);
-    this.#order.push({ ...update, old: undefined }, RANK.insert + 1);
+    this.#order.push({ ...update, value: undefined }, this.#ranks.delete);
+    this.#order.push({ ...update, old: undefined }, this.#ranks.insert);
   }
 }
