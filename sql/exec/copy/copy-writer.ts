@@ -118,7 +118,7 @@ type FieldWriter = (field: string | null, index: number, isOnly: boolean) => str
 function textField(format: TextCopyFormat): FieldWriter {
   const { delimiter } = format;
   const special = new RegExp(`[\\b\\f\\n\\r\\t\\v\\\\${escapeForClass(delimiter)}]`, 'g');
-  // Most fields need no escape, and a test is much faster than a replacement that finds nothing.
+  // Most fields need no escape, and a test is cheaper than a replacement that finds nothing.
   const anySpecial = new RegExp(special.source);
   return (field) => {
     if (field === null) return format.null;

@@ -105,7 +105,7 @@ const ISO_TEXT = Buffer.from('yyyy-mm-dd hh:mm:ss.ffffff+hhh:mm:ss');
 const FRACTION_AT = 19;
 const [POINT, ZERO] = [0x2e, 0x30];
 
-/** The usual case of `formatLocal`. Filling in a template is several times faster than joining a dozen strings. */
+/** The usual case of `formatLocal`. It fills in a template, which avoids joining a dozen strings. */
 function formatIso(days: number, seconds: number, micros: number, zone: string): string {
   const { year, month, day } = civilFromDays(days);
   putDigits(0, 4, year);
