@@ -639,6 +639,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.#dropWrites(mark);
     this.forgetReads(mark);
     const from = await this.#readTs();
+    await this.#aborting;
     const to = await meterRound(meterOf(this.cancellation), this.#services.clock.tryGather());
     this.checkActive();
     const change = await this.revalidate(this.reads.spans(), from, to);

@@ -29,9 +29,7 @@ type Descriptors = ReadonlyMap<number, Descriptor>;
 
 /** Returns a sentence for each problem. Temporary objects are skipped, because other sessions may drop what they use. */
 export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps<string[]> {
-  const stored = (yield* catalog.all()).filter(
-    (each) => each.kind !== 'roles' && !isTemporary(each),
-  );
+  const stored = (yield* catalog.all()).filter((each) => !isTemporary(each));
   const all = new Map(stored.map((each) => [each.id, each]));
   const source = { catalog, descriptor: (id: number) => wait(all.get(id)) };
   // Until the next DDL statement rebuilds a stale graph, its edges are expected to be wrong.

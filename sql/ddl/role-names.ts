@@ -14,6 +14,14 @@ export function noRole(name: string): SqlError {
   return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `role "${name}" does not exist`);
 }
 
+/** Makes COMMIT fail if the role has been dropped. */
+export function dependOnRole(editor: SchemaEditor, roles: RolesDescriptor, oid: number): void {
+  if (oid === BOOTSTRAP) return;
+  const exists = (now: RolesDescriptor): boolean => roleWithOid(now, oid) !== undefined;
+  if (!editor.dependOn(roles, `role ${oid}`, exists))
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `role ${oid} was concurrently dropped`);
+}
+
 /** Resolves a role name, CURRENT_USER or SESSION_USER. Throws 42704 if the role does not exist. */
 export function requireRole(editor: SchemaEditor, roles: RolesDescriptor, spec: RoleSpec): Role {
   const { user } = editor.ports;
@@ -22,6 +30,7 @@ export function requireRole(editor: SchemaEditor, roles: RolesDescriptor, spec: 
       ? roleNamed(roles, spec.name)
       : roleWithOid(roles, spec.who === 'current' ? user.oid : user.sessionOid);
   if (role === undefined) throw noRole(spec.name);
+  dependOnRole(editor, roles, role.oid);
   return role;
 }
 
@@ -63,7 +72,7 @@ export function newRoleName(editor: SchemaEditor, { name, who, position }: RoleS
  */
 export function* newOwner(editor: SchemaEditor, spec: RoleSpec): Steps<Role> {
   const { ports } = editor;
-  const roles = yield* editor.rolesInTxn();
+  const roles = yield* editor.newestRoles();
   const privileges = yield* editor.userPrivileges();
   const { who, name } = spec;
   const isNobody = who === undefined && roleNamed(roles, name) === undefined;

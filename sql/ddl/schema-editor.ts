@@ -18,12 +18,13 @@ import type {
 import { ownedSequenceIds } from '../catalog/descriptors.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import { withOids } from '../catalog/tables/part-oids.ts';
-import { rolesIn } from '../catalog/roles/databases.ts';
+import type { RolesEdit } from '../catalog/roles/role-dependencies.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { TableBuilder } from '../catalog/tables/table-builder.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import { ROLES_KEY } from '../catalog/store/txn-catalog.ts';
 import { updateGraph } from './dependency-graph.ts';
 import { asMember, checkMemberChange } from './extension-members.ts';
 import { checkFencedTable } from './fenced-tables.ts';
@@ -75,16 +76,56 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   }
 
   /**
-   * Reads the roles descriptor in the transaction, so that a concurrent change to it causes a conflict. Use it before
-   * changing the roles or depending on them.
+   * Reads the roles descriptor in the transaction, so that any concurrent change to it causes a conflict. Only
+   * statements about roles, databases and subscriptions use it, before `writeRoles`. Other statements use `roles`,
+   * `dependOn` and `editRoles`.
    */
   *rolesInTxn(): Steps<RolesDescriptor> {
-    const { catalog } = this.ports;
-    const found = yield* catalog.descriptorInTxn(ROLES_ID);
-    return found?.kind === 'roles' ? found : rolesIn(INITIAL_ROLES, catalog.database);
+    yield* this.writeRoleEdits();
+    return yield* this.ports.catalog.storedRoles();
   }
 
+  /** Like `rolesInTxn`, but locks the descriptor first, so that the result is also its newest version. */
+  *lockedRoles(): Steps<RolesDescriptor> {
+    yield* wait(this.ports.txn.lockTable(ROLES_ID, this.ports.lock));
+    const roles = yield* this.rolesInTxn();
+    if (!this.catalog.roleDependencies.isLocked) this.catalog.noteCommittedRoles(roles);
+    return roles;
+  }
+
+  /** Replaces the result of `rolesInTxn`, and locks the roles descriptor until the transaction ends. */
   *writeRoles(roles: RolesDescriptor): Steps<void> {
+    const { roleDependencies } = this.catalog;
+    if (roleDependencies.hasPendingConditions) roleDependencies.replayOn(yield* this.lockedRoles());
+    yield* this.#writeLocked(roles);
+  }
+
+  /** Changes the roles descriptor without locking it. COMMIT applies `edit` again, to the newest version. */
+  *editRoles(edit: RolesEdit): Steps<void> {
+    const { catalog } = this.ports;
+    const roles = yield* this.roles();
+    const edited = edit(roles);
+    if (edited === roles) {
+      this.dependOn(roles, `unchanged ${this.ports.uniqueInt()}`, (now) => edit(now) === now);
+      return;
+    }
+    if (catalog.roleDependencies.isLocked) return yield* this.#writeLocked(edited);
+    // The system catalogs show this write. `writeRoleEdits` replaces it before the transaction commits.
+    yield* catalog.write(edited);
+    catalog.roleDependencies.addEdit(edit);
+  }
+
+  /** Locks the roles descriptor, and applies the edits of `editRoles` to its newest version. */
+  *writeRoleEdits(): Steps<void> {
+    const { catalog, txn, lock } = this.ports;
+    if (!catalog.roleDependencies.hasPendingEdits) return;
+    yield* wait(txn.lockTable(ROLES_ID, lock));
+    // A read would return the transaction's own write. A lock adds the key to the read set nevertheless.
+    yield* wait(txn.lock([ROLES_KEY], undefined, lock));
+    yield* this.#writeLocked(catalog.roleDependencies.replayOn(yield* catalog.committedRoles()));
+  }
+
+  *#writeLocked(roles: RolesDescriptor): Steps<void> {
     const { ports } = this;
     const { catalog, txn, lock } = ports;
     const version = roles.version + 1;
@@ -92,6 +133,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
       roles.saltKey ?? Buffer.from(ports.randomBytes(SALT_KEY_BYTES)).toString('base64');
     yield* wait(txn.bumpFence({ tableId: ROLES_ID, version, keepsReads: true }, lock));
     yield* catalog.write({ ...roles, version, saltKey });
+    catalog.roleDependencies.noteLocked();
   }
 
   /**

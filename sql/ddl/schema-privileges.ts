@@ -5,7 +5,10 @@ import type { RelationDescriptor, Ownable } from '../catalog/descriptors.ts';
 import { requirePrivilege } from '../catalog/roles/relation-privileges.ts';
 import { notOwner, permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
-import { ownedObject, privilegesOfRole } from '../catalog/roles/role-privileges.ts';
+import { ownedObject } from '../catalog/roles/role-privileges.ts';
+import type { RolesTest } from '../catalog/roles/role-dependencies.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { trackedPrivileges } from '../catalog/roles/tracked-privileges.ts';
 import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import { kindOf } from '../catalog/tables/table-kinds.ts';
 import type { SchemaPorts } from './schema-ports.ts';
@@ -23,8 +26,34 @@ export class SchemaPrivileges {
     this.ports = ports;
   }
 
-  *userPrivileges(): Steps<RolePrivileges> {
-    return privilegesOfRole(yield* this.ports.catalog.roles(), this.ports.user.oid);
+  /**
+   * Returns the node's cached roles descriptor with the transaction's own changes. It does not join the read set, so
+   * the caller must state what it relies on with `dependOn`.
+   */
+  *roles(): Steps<RolesDescriptor> {
+    const { catalog } = this.ports;
+    return catalog.roleDependencies.track(yield* catalog.roles());
+  }
+
+  /** Like `roles`, but refreshes the cache first. Use it to resolve names, whose absence COMMIT cannot check. */
+  *newestRoles(): Steps<RolesDescriptor> {
+    const { catalog } = this.ports;
+    if (!catalog.roleDependencies.isLocked) yield* catalog.committedRoles();
+    return yield* this.roles();
+  }
+
+  /** See `RoleDependencies.dependOn`. */
+  dependOn(roles: RolesDescriptor, key: string, holds: RolesTest): boolean {
+    return this.ports.catalog.roleDependencies.dependOn(roles, key, holds);
+  }
+
+  /** Returns the privileges of a role. COMMIT fails if the role has lost one that the caller found. */
+  *privilegesOf(role: number): Steps<RolePrivileges> {
+    return trackedPrivileges(this.ports.catalog.roleDependencies, yield* this.roles(), role);
+  }
+
+  userPrivileges(): Steps<RolePrivileges> {
+    return this.privilegesOf(this.ports.user.oid);
   }
 
   /**
@@ -70,12 +99,9 @@ export class SchemaPrivileges {
       this.ports.mustBeUnrestricted?.('create temporary table');
       return yield* this.requireDatabasePrivilege('T');
     }
-    const roles = yield* this.ports.catalog.roles();
-    const isAllowed = privilegesOfRole(roles, role).privileges(
-      'n',
-      ownedObject(roles, 'n', schema),
-    );
-    if (!isAllowed.includes('C')) throw permissionDenied('schema', schema);
+    const privileges = yield* this.privilegesOf(role);
+    const owned = ownedObject(yield* this.roles(), 'n', schema);
+    if (!privileges.has('n', owned, 'C')) throw permissionDenied('schema', schema);
   }
 
   /** Checks that the user may create schemas, which requires CREATE on the database. */
@@ -88,7 +114,7 @@ export class SchemaPrivileges {
     const { catalog } = this.ports;
     const roles = yield* catalog.roles();
     const database = ownedObject(roles, 'd', catalog.database);
-    if (privilegesOfRole(roles, role).privileges('d', database).includes(letter)) return;
+    if ((yield* this.privilegesOf(role)).has('d', database, letter)) return;
     throw permissionDenied('database', databaseWithOid(roles, catalog.database)?.name ?? '');
   }
 }

@@ -35,7 +35,7 @@ export function* requireTypeUsage(editor: SchemaEditor, type: SqlType): Steps<vo
   const used = namedPart(type);
   const own = userTypeName(used) && (yield* catalog.descriptorInTxn(typeOid(used)));
   const owned = own?.kind === 'type' ? own : ownedObject(yield* catalog.roles(), 'T', used.oid);
-  if (!privileges.privileges('T', owned).includes('U')) {
+  if (!privileges.has('T', owned, 'U')) {
     throw permissionDenied('type', displayName(used));
   }
 }

@@ -60,7 +60,7 @@ function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | und
     if (privileges.owns(owned)) return target;
     throw notOwner(kind, named.name);
   };
-  const roles = yield* editor.catalog.roles();
+  const roles = yield* editor.roles();
   switch (objectType) {
     case 'table':
     case 'view':

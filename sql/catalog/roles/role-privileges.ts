@@ -131,8 +131,13 @@ export class RolePrivileges {
     return union(own, common(this.#ofAllData(kind), allPrivileges(kind)));
   }
 
+  /** Checks whether the role has the privilege with this letter on an object. */
+  has(kind: AclKind, owned: Owned, letter: string): boolean {
+    return this.privileges(kind, owned).includes(letter);
+  }
+
   mayCall(fn: number): boolean {
-    return this.privileges('f', ownedObject(this.#roles, 'f', fn)).includes('X');
+    return this.has('f', ownedObject(this.#roles, 'f', fn), 'X');
   }
 
   /** True if the role may not call some built-in function that PUBLIC may call by default. */
@@ -148,9 +153,7 @@ export class RolePrivileges {
   /** Checks whether the role has USAGE on a schema. */
   canUse(schema: string): boolean {
     if (schema === TEMPORARY_SCHEMA) return true;
-    return (
-      this.isSuperuser || this.privileges('n', ownedObject(this.#roles, 'n', schema)).includes('U')
-    );
+    return this.isSuperuser || this.has('n', ownedObject(this.#roles, 'n', schema), 'U');
   }
 
   /**

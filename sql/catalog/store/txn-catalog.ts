@@ -14,6 +14,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
+import { keyAfter } from '../../../src/base/span.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { SINCE } from '../../../src/base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -22,6 +23,8 @@ import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 import type { Descriptor } from '../descriptors.ts';
 import { rolesIn } from '../roles/databases.ts';
+import type { RoleMark } from '../roles/role-dependencies.ts';
+import { RoleDependencies } from '../roles/role-dependencies.ts';
 import type { RolePrivileges } from '../roles/role-privileges.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
@@ -50,6 +53,7 @@ export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_sch
  */
 export const FIRST_SCHEMA = 'public';
 const DROPPED = 'dropped';
+export const ROLES_KEY: Key = FIRST_KEYS.descriptor(ROLES_ID);
 
 export interface SchemaEntry {
   readonly name: string;
@@ -93,6 +97,7 @@ export interface CatalogMark {
   readonly dropped: readonly number[];
   readonly writes: CatalogWrite | undefined;
   readonly hasChanged: boolean;
+  readonly roles: RoleMark | undefined;
 }
 
 export interface NamedDescriptor {
@@ -134,6 +139,8 @@ export class TxnCatalog {
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #isAtSnapshot = false;
+  /** Created on first use, because most transactions change no schema. */
+  #roleDependencies: RoleDependencies | undefined;
   /** True if the transaction reads AS OF SYSTEM TIME. */
   readonly #isHistorical: boolean;
   /** Caches the descriptors that were read or written within the transaction. */
@@ -355,20 +362,44 @@ export class TxnCatalog {
     return descriptor;
   }
 
-  /** The roles descriptor that this transaction has written, if any. */
+  get roleDependencies(): RoleDependencies {
+    return (this.#roleDependencies ??= new RoleDependencies());
+  }
+
+  /**
+   * The roles descriptor with this transaction's changes, if it has any. Edits are shown on top of the newest version,
+   * so that a privilege that is revoked meanwhile stops working.
+   */
   get uncommittedRoles(): RolesDescriptor | undefined {
     const own = this.#changes.findLast(({ kind }) => kind === 'roles');
-    return own?.kind === 'roles' ? own : undefined;
+    if (own?.kind !== 'roles') return undefined;
+    const newest = this.#cache.byId(ROLES_ID);
+    if (newest?.kind !== 'roles' || !this.roleDependencies.hasPendingEdits) return own;
+    return this.roleDependencies.withEdits(newest) ?? own;
   }
 
   /** Returns the newest roles descriptor regardless of the snapshot, including this transaction's own changes. */
   *roles(): Steps<RolesDescriptor> {
     const known = this.uncommittedRoles ?? this.#cache.byId(ROLES_ID);
-    if (known?.kind === 'roles') return known;
+    return known?.kind === 'roles' ? known : yield* this.committedRoles();
+  }
+
+  /** Reads and caches the newest committed roles descriptor, in a separate transaction. */
+  *committedRoles(): Steps<RolesDescriptor> {
     const found = yield* newestIn(this.#kv, this.#cache, ROLES_ID, this.#caller.signal);
     const roles = found?.kind === 'roles' ? found : rolesIn(INITIAL_ROLES, this.database);
-    this.#cache.put(roles);
+    this.noteCommittedRoles(roles);
     return roles;
+  }
+
+  noteCommittedRoles(roles: RolesDescriptor): void {
+    this.#cache.put(roles);
+  }
+
+  /** Reads the roles descriptor within the transaction. */
+  *storedRoles(): Steps<RolesDescriptor> {
+    const found = yield* readDescriptor(this.#txn, this.#cache, ROLES_ID);
+    return found?.kind === 'roles' ? found : rolesIn(INITIAL_ROLES, this.database);
   }
 
   /** Looks up a name within the transaction. The lookup joins the read set, even if the name does not exist. */
@@ -442,12 +473,19 @@ export class TxnCatalog {
     return found;
   }
 
-  /** Returns all descriptors at the transaction's snapshot, plus the session's temporary objects. */
+  /**
+   * Returns the database's descriptors at the transaction's snapshot, plus the session's temporary objects. The roles
+   * descriptor is left out, so that a change to a role is no conflict.
+   */
   *all(): Steps<Descriptor[]> {
+    const { start, end } = this.keys.span('descriptors');
+    const gap = this.keys.descriptor(ROLES_ID);
+    const before = yield* rowsIn(this.#txn, { start, end: gap });
+    const after = yield* rowsIn(this.#txn, { start: keyAfter(gap), end });
     const stored: Descriptor[] = [];
-    for (const row of yield* this.rows()) {
+    for (const row of [...before, ...after]) {
       yield* wait(this.#caller.pauseIfDue?.());
-      stored.push(seenFrom(this.database, this.#cache.decoded.of(row).descriptor));
+      stored.push(this.#cache.decoded.of(row).descriptor);
     }
     return [...stored, ...(this.temporary?.all() ?? [])];
   }
@@ -456,9 +494,8 @@ export class TxnCatalog {
   *rows(): Steps<KvRow[]> {
     const found = yield* rowsIn(this.#txn, this.keys.span('descriptors'));
     if (this.database === FIRST_DATABASE) return found;
-    const key = FIRST_KEYS.descriptor(ROLES_ID);
-    const value = yield* wait(this.#txn.get(key, undefined));
-    return [{ key, value: value ?? encodeDescriptor(INITIAL_ROLES) }, ...found];
+    const value = yield* wait(this.#txn.get(ROLES_KEY, undefined));
+    return [{ key: ROLES_KEY, value: value ?? encodeDescriptor(INITIAL_ROLES) }, ...found];
   }
 
   /** Returns the encoded descriptors with these ids. The row of a missing descriptor is undefined. */
@@ -667,6 +704,7 @@ export class TxnCatalog {
       dropped: this.#dropped,
       writes: this.#writes,
       hasChanged: this.#hasChanged,
+      roles: this.#roleDependencies?.mark(),
     };
   }
 
@@ -675,7 +713,7 @@ export class TxnCatalog {
     this.#dropped = mark.dropped;
     this.#writes = mark.writes;
     this.#hasChanged = mark.hasChanged;
-
+    this.#roleDependencies?.rollbackTo(mark.roles);
     this.refresh();
   }
 
@@ -684,7 +722,10 @@ export class TxnCatalog {
     if (this.#dropped.length === 0 && this.#changes.length === 0) return;
     const dropped = new Set(this.#dropped);
     for (const id of dropped) this.#cache.forget(id);
+    // Earlier versions of the roles descriptor may lack what other transactions have committed since.
+    const roles = this.uncommittedRoles;
     for (const descriptor of this.#changes) {
+      if (descriptor.kind === 'roles' && descriptor !== roles) continue;
       if (!dropped.has(descriptor.id)) this.#cache.announce(descriptor);
     }
   }

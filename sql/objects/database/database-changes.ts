@@ -47,8 +47,6 @@ export interface DatabasePorts {
    * that remain.
    */
   waitForOtherSessions(database: number, isForced: boolean): Steps<number>;
-  /** Locks the roles descriptor until the transaction ends. Afterwards the transaction reads its newest version. */
-  lockRoles(): Steps<void>;
   dropReplicationSlots(database: number): Steps<void>;
 }
 
@@ -80,7 +78,7 @@ function* createDatabase(
   yield* requireNoOtherSessions(ports, template.oid, `source database "${source}"`);
   const oid = yield* editor.newObjectId();
   const ids = yield* copyContents(editor, template.oid, oid);
-  const roles = yield* lockedRoles(editor, ports);
+  const roles = yield* editor.lockedRoles();
   checkTemplateUnchanged(template, checkCreateDatabase(editor, roles, name, source));
   const ownerName = options.value('owner');
   const owner =
@@ -140,7 +138,7 @@ function* dropDatabase(
   const { oid, name } = database;
   yield* requireNoOtherSessions(ports, oid, `database "${name}"`, statement.isForced);
   yield* dropContents(editor, oid);
-  const roles = yield* lockedRoles(editor, ports);
+  const roles = yield* editor.lockedRoles();
   const now = checkDropDatabase(editor, roles, statement);
   // Another transaction may have dropped or renamed the database in the meantime.
   checkTemplateUnchanged(database, now);
@@ -248,11 +246,6 @@ function* renameDatabase(
   }
   yield* requireNoOtherSessions(ports, database.oid, `database "${name}"`);
   yield* editor.writeRoles(withDatabase(roles, { ...database, name: to }));
-}
-
-function* lockedRoles(editor: SchemaEditor, ports: DatabasePorts): Steps<RolesDescriptor> {
-  yield* ports.lockRoles();
-  return yield* editor.rolesInTxn();
 }
 
 /**

@@ -1,5 +1,4 @@
 /** Installs the `coord` extension, by running a script that creates its schema, tables and functions. */
-import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { SINCE } from '../../../src/base/version.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
@@ -73,7 +72,9 @@ export function* installCoord(
 
 /** Tells every node whether the database needs the extension's background work. */
 export function* setHasCoord(editor: SchemaEditor, hasCoord: boolean): Steps<void> {
-  const roles = yield* editor.rolesInTxn();
-  const database = must(databaseWithOid(roles, editor.ports.catalog.database));
-  yield* editor.writeRoles(withDatabase(roles, { ...database, hasCoord }));
+  const oid = editor.catalog.database;
+  yield* editor.editRoles((roles) => {
+    const database = databaseWithOid(roles, oid);
+    return database === undefined ? roles : withDatabase(roles, { ...database, hasCoord });
+  });
 }

@@ -20,6 +20,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { extensionOfFunction } from '../../functions/extension-functions.ts';
 import type { CreateExtension, DropExtension } from '../../parser/ast/ast-schema.ts';
 import { forgetPrivileges, withObject } from '../role/owners.ts';
+import { dependOnRole } from '../../ddl/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import {
   installStatStatements,
@@ -122,8 +123,8 @@ export function* createExtension(
   if (name === COORD) yield* installCoord(editor, { name, schema: home, oid }, must(scripts));
   yield* catalog.writeComment({ catalog: CLASS.extension, object: oid, text: known.comment });
   if (user.oid === BOOTSTRAP) return;
-  const roles = yield* editor.rolesInTxn();
-  yield* editor.writeRoles(withObject(roles, { kind: 'e', of: oid, owner: user.oid }));
+  dependOnRole(editor, yield* editor.roles(), user.oid);
+  yield* editor.editRoles((roles) => withObject(roles, { kind: 'e', of: oid, owner: user.oid }));
 }
 
 /**

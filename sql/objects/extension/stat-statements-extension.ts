@@ -2,7 +2,7 @@
  * Installs and removes the pg_stat_statements extension. Besides its functions it has two views, and a flag in the
  * database's catalog entry that makes the nodes of release 3 collect statement statistics. Newer nodes always do.
  */
-import { assert, must } from '../../../src/base/assert.ts';
+import { assert } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { PUBLIC, defaultAcl } from '../../catalog/roles/acl.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
@@ -44,7 +44,9 @@ export function* setStatementStatsEnabled(
   editor: SchemaEditor,
   countsStatements: boolean,
 ): Steps<void> {
-  const roles = yield* editor.rolesInTxn();
-  const database = must(databaseWithOid(roles, editor.ports.catalog.database));
-  yield* editor.writeRoles(withDatabase(roles, { ...database, countsStatements }));
+  const oid = editor.catalog.database;
+  yield* editor.editRoles((roles) => {
+    const database = databaseWithOid(roles, oid);
+    return database === undefined ? roles : withDatabase(roles, { ...database, countsStatements });
+  });
 }

@@ -143,8 +143,7 @@ function* rolesOf(
     }
     return [PUBLIC];
   }
-  // Reading the roles in the transaction makes it conflict with a concurrent DROP ROLE.
-  const roles = yield* editor.rolesInTxn();
+  const roles = yield* editor.newestRoles();
   return specs.map((spec) => requireRole(editor, roles, spec).oid);
 }
 

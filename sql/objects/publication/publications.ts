@@ -13,10 +13,10 @@ import {
   PUBLISHED_OPERATIONS,
   undefinedPublication,
 } from '../../catalog/publications.ts';
-import { ownerOf, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { moveObject, setOwner } from '../../ddl/alter-object.ts';
 import { edgesAround } from '../../ddl/dependency-graph.ts';
-import { newOwner } from '../../ddl/role-names.ts';
+import { dependOnRole, newOwner } from '../../ddl/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -50,8 +50,7 @@ export function* createPublication(
   const schemas = yield* resolveSchemas(editor, statement.schemas);
   if (schemas.length > 0)
     yield* requireSuperuser(editor, 'create FOR TABLES IN SCHEMA publication');
-  // Reading the roles in the transaction makes it conflict with a concurrent DROP ROLE.
-  yield* editor.rolesInTxn();
+  dependOnRole(editor, yield* editor.roles(), editor.ports.user.oid);
   const id = yield* editor.newObjectId();
   yield* editor.takeName(NO_SCHEMA, keyName('publication', name), { kind: 'publication', id });
   const empty: PublicationDescriptor = {
@@ -145,7 +144,7 @@ export function* checkPublicationOwner(
   yield* editor.requireDatabasePrivilege('C', owner);
   const { name, isForAllTables, schemas } = publication;
   if (!isForAllTables && schemas.length === 0) return;
-  if (privilegesOfRole(yield* editor.catalog.roles(), owner).isSuperuser) return;
+  if ((yield* editor.privilegesOf(owner)).isSuperuser) return;
   const form = isForAllTables ? 'FOR ALL TABLES' : 'FOR TABLES IN SCHEMA';
   throw new SqlError(
     SQLSTATE.INSUFFICIENT_PRIVILEGE,

@@ -23,7 +23,7 @@ export function* alterDefaultPrivileges(
   editor: SchemaEditor,
   statement: AlterDefaultPrivileges,
 ): Steps<void> {
-  let roles = yield* editor.rolesInTxn();
+  const roles = yield* editor.newestRoles();
   const rights = yield* editor.userPrivileges();
   const kind = KINDS[statement.target] ?? 'r';
   const to = statement.grantees.map((spec) => granteeOid(editor, roles, spec));
@@ -51,7 +51,7 @@ export function* alterDefaultPrivileges(
   for (const role of owners) {
     for (const schema of schemas.length === 0 ? [undefined] : schemas) {
       const place = { role, schema, kind, oid: yield* editor.newObjectId() };
-      roles = changed(roles, place, (acl) =>
+      const grant = (acl: Acl): Acl =>
         to.reduce<Acl>((all, grantee) => {
           const { cascade } = statement;
           const change = {
@@ -63,11 +63,10 @@ export function* alterDefaultPrivileges(
             cascade,
           };
           return changedAcl(all, role, change);
-        }, acl),
-      );
+        }, acl);
+      yield* editor.editRoles((before) => changed(before, place, grant));
     }
   }
-  yield* editor.writeRoles(roles);
 }
 
 function changed(

@@ -7,7 +7,7 @@ import { SqlError, notSupported, undefinedTable } from '../../errors/sql-error.t
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Grant, GrantChange, Privilege } from '../../parser/ast/ast-roles.ts';
 import type { Identifier, QualifiedName } from '../../parser/ast/ast.ts';
-import { requireDatabase } from '../../catalog/roles/databases.ts';
+import { databaseWithOid, requireDatabase } from '../../catalog/roles/databases.ts';
 import type {
   RelationDescriptor,
   TableDescriptor,
@@ -73,7 +73,7 @@ interface Target {
 
 export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<void> {
   const { grantedBy, target } = statement;
-  const roles = yield* editor.rolesInTxn();
+  const roles = yield* editor.newestRoles();
   if (
     grantedBy !== undefined &&
     requireRole(editor, roles, grantedBy).oid !== editor.ports.user.oid
@@ -101,10 +101,11 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
       yield* grantOnTypes(editor, target.names, complete);
       return;
     case 'database': {
-      const roles = yield* editor.rolesInTxn();
-      const named = target.names.map(
-        ({ name }) => [requireDatabase(roles, name).oid, name] as const,
-      );
+      const named = target.names.map(({ name }) => {
+        const { oid } = requireDatabase(roles, name);
+        editor.dependOn(roles, `database ${oid}`, (now) => databaseWithOid(now, oid) !== undefined);
+        return [oid, name] as const;
+      });
       yield* grantOnObjects(editor, 'd', named, complete());
       return;
     }
@@ -314,14 +315,21 @@ function* grantOnObjects(
   change: Change,
 ): Steps<void> {
   const letters = lettersOf(kind, change.privileges);
-  if (objects.length === 0) return;
-  let roles = yield* editor.rolesInTxn();
   for (const [of, name] of objects) {
-    const owned = ownedObject(roles, kind, of);
-    const acl = aclAfterChange(editor, { kind, shown: `"${name}"`, owned }, change, letters);
-    roles = withObject(roles, { ...owned, acl });
+    const roles = yield* editor.roles();
+    const target = { kind, shown: `"${name}"`, owned: ownedObject(roles, kind, of) };
+    const allowed = allowedChange(editor, target, change, letters);
+    const { grantor, privileges } = allowed;
+    editor.dependOn(roles, `grantor ${grantor} ${privileges} ${kind} ${of}`, (now) => {
+      const owned = ownedObject(now, kind, of);
+      const options = optionsOf(aclOf(kind, owned), ownerOf(owned), grantor);
+      return ownerOf(owned) === grantor || common(privileges, options) === privileges;
+    });
+    yield* editor.editRoles((before) => {
+      const owned = ownedObject(before, kind, of);
+      return withObject(before, { ...owned, acl: aclWith({ kind, owned }, change, allowed) });
+    });
   }
-  yield* editor.writeRoles(roles);
 }
 
 // -- Privileges ----------------------------------------------------------------------------------------------------
@@ -374,17 +382,43 @@ function invalidPrivilege(letters: string, noun: string): SqlError {
 
 /** Returns the target's ACL after the change, limited to the privileges that the user may grant or revoke. */
 function aclAfterChange(editor: SchemaEditor, target: Target, change: Change, wanted: string): Acl {
+  return aclWith(target, change, allowedChange(editor, target, change, wanted));
+}
+
+/** The privileges that the user may grant or revoke, and the role that is recorded as their grantor. */
+interface AllowedChange {
+  readonly grantor: number;
+  readonly privileges: string;
+}
+
+function allowedChange(
+  editor: SchemaEditor,
+  target: Target,
+  change: Change,
+  wanted: string,
+): AllowedChange {
   const { kind, owned } = target;
-  const { rights: privileges, isGrant, isOption, cascade } = change;
+  const { rights: privileges } = change;
   const acl = aclOf(kind, owned);
   const owner = ownerOf(owned);
   const grantor = privileges.owns(owned) ? owner : bestGrantor(acl, owner, privileges, wanted);
   const allowed = privileges.owns(owned) ? wanted : common(wanted, optionsOf(acl, owner, grantor));
   if (allowed !== wanted) warnOfSkippedPrivileges(editor, target, change, allowed);
-  return change.to.reduce<Acl>((all, grantee) => {
-    const each = { isGrant, grantee, grantor, privileges: allowed, isOption, cascade };
-    return allowed === '' ? all : changedAcl(all, owner, each);
-  }, acl);
+  return { grantor, privileges: allowed };
+}
+
+function aclWith(
+  { kind, owned }: Pick<Target, 'kind' | 'owned'>,
+  { to, isGrant, isOption, cascade }: Change,
+  { grantor, privileges }: AllowedChange,
+): Acl {
+  return to.reduce<Acl>(
+    (all, grantee) => {
+      const each = { isGrant, grantee, grantor, privileges, isOption, cascade };
+      return privileges === '' ? all : changedAcl(all, ownerOf(owned), each);
+    },
+    aclOf(kind, owned),
+  );
 }
 
 /**

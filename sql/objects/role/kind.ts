@@ -5,7 +5,6 @@
 import { withoutSettingsOf } from '../../catalog/roles/databases.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { Role } from '../../catalog/roles/roles-descriptor.ts';
-import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
 import { rejectIfRoleInUse } from './role-changes.ts';
@@ -13,8 +12,7 @@ import { noDependencies } from '../common-operations.ts';
 
 export const ROLE_KIND: ObjectKind<Role> = {
   *find({ catalog }, { id }) {
-    const stored = yield* catalog.descriptorInTxn(ROLES_ID);
-    return roleWithOid(stored?.kind === 'roles' ? stored : INITIAL_ROLES, id);
+    return roleWithOid(yield* catalog.roles(), id);
   },
   catalogAddress: ({ id }) => [CLASS.role, id],
   describe: (_editor, { name }) => `role ${name}`,

@@ -8,7 +8,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
 import { checkSchemaChange } from '../../ddl/extension-members.ts';
-import { newOwner } from '../../ddl/role-names.ts';
+import { dependOnRole, newOwner } from '../../ddl/role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
 import { withOwner, ownedObject } from '../../catalog/roles/role-privileges.ts';
 import type {
@@ -45,11 +45,16 @@ export function* ownedBy(
 ): Steps<Owned> {
   // Default privileges do not apply to the members of an extension.
   if (editor.ports.extensionOid !== undefined) return {};
-  const known = yield* editor.ports.catalog.roles();
-  if (owner === BOOTSTRAP && known.defaults.length === 0) return {};
-  // Reading the roles in the transaction makes it conflict with a concurrent DROP ROLE.
-  const roles = schema === TEMPORARY_SCHEMA ? known : yield* editor.rolesInTxn();
-  const acl = initialAcl(roles, { owner, kind, schema });
+  const roles = yield* editor.roles();
+  if (owner === BOOTSTRAP && roles.defaults.length === 0) return {};
+  const made = { owner, kind, schema };
+  const acl = initialAcl(roles, made);
+  if (schema === TEMPORARY_SCHEMA) return owned(owner, acl);
+  dependOnRole(editor, roles, owner);
+  const text = JSON.stringify(acl);
+  editor.dependOn(roles, `defaults ${owner} ${kind} ${text} ${schema}`, (now) => {
+    return JSON.stringify(initialAcl(now, made)) === text;
+  });
   return owned(owner, acl);
 }
 
@@ -92,7 +97,7 @@ export function* alterSchemaOwner(editor: SchemaEditor, name: string, spec: Role
   yield* checkSchemaChange(editor.catalog, name);
   const role = yield* newOwner(editor, spec);
   yield* editor.requireCreateSchemaPrivilege();
-  yield* editor.writeRoles(withObjectOwner(yield* editor.rolesInTxn(), 'n', name, role.oid));
+  yield* editor.editRoles((roles) => withObjectOwner(roles, 'n', name, role.oid));
 }
 
 /** Changes the owner of an object that has no descriptor of its own, such as a schema or database. */
@@ -119,11 +124,13 @@ export function* forgetPrivileges(
   kind: OwnedObjectKind,
   of: string | number,
 ): Steps<void> {
-  const roles = yield* editor.rolesInTxn();
-  const objects = roles.objects.filter((each) => each.kind !== kind || each.of !== of);
-  const defaults = roles.defaults.filter((each) => kind !== 'n' || each.schema !== of);
-  if (objects.length < roles.objects.length || defaults.length < roles.defaults.length)
-    yield* editor.writeRoles({ ...roles, objects, defaults });
+  yield* editor.editRoles((roles) => {
+    const objects = roles.objects.filter((each) => each.kind !== kind || each.of !== of);
+    const defaults = roles.defaults.filter((each) => kind !== 'n' || each.schema !== of);
+    const isSame =
+      objects.length === roles.objects.length && defaults.length === roles.defaults.length;
+    return isSame ? roles : { ...roles, objects, defaults };
+  });
 }
 
 /** Updates a schema's ownership, privileges and default privileges for its new name. */

@@ -43,7 +43,7 @@ function denied(message: string): SqlError {
 
 export function* createRole(editor: SchemaEditor, statement: CreateRole): Steps<void> {
   const name = newRoleName(editor, statement.role);
-  const roles = yield* editor.rolesInTxn();
+  const newest = yield* editor.newestRoles();
   const options = optionsByName(editor, statement.options);
   const changes = yield* attributesOf(editor, options);
   const privileges = yield* editor.userPrivileges();
@@ -54,10 +54,10 @@ export function* createRole(editor: SchemaEditor, statement: CreateRole): Steps<
     oid: 0,
     name,
   };
+  // Migrations often catch the error for an existing role. It must not leave the roles in their read set.
+  checkCreation(privileges, newest, role);
+  const roles = yield* editor.lockedRoles();
   checkCreation(privileges, roles, role);
-  if (roleNamed(roles, name) !== undefined) {
-    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `role "${name}" already exists`);
-  }
   const oid = yield* editor.newObjectId();
   let after: RolesDescriptor = { ...roles, roles: [...roles.roles, { ...role, oid }] };
   const add = (of: readonly RoleSpec[], members: readonly RoleSpec[], isAdmin: boolean): void => {
@@ -72,11 +72,14 @@ export function* createRole(editor: SchemaEditor, statement: CreateRole): Steps<
 }
 
 function checkCreation(privileges: RolePrivileges, roles: RolesDescriptor, role: Role): void {
-  if (privileges.isSuperuser) return;
-  if (role.isSuperuser) throw denied('must be superuser to create superusers');
-  if (role.replicates) throw denied('must be superuser to create replication users');
-  if (role.bypassesRowSecurity) throw denied('must be superuser to create bypassrls users');
-  if (!createsRoles(privileges, roles)) throw denied('permission denied to create role');
+  if (!privileges.isSuperuser) {
+    if (role.isSuperuser) throw denied('must be superuser to create superusers');
+    if (role.replicates) throw denied('must be superuser to create replication users');
+    if (role.bypassesRowSecurity) throw denied('must be superuser to create bypassrls users');
+    if (!createsRoles(privileges, roles)) throw denied('permission denied to create role');
+  }
+  if (roleNamed(roles, role.name) !== undefined)
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `role "${role.name}" already exists`);
 }
 
 function createsRoles(privileges: RolePrivileges, roles: RolesDescriptor): boolean {
@@ -288,8 +291,14 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
   const { ports } = editor;
   const { user } = ports;
   const privileges = yield* editor.userPrivileges();
-  let roles = yield* editor.rolesInTxn();
+  let roles = yield* editor.newestRoles();
+  // A statement that drops nothing depends only on the absence of its roles.
+  const names = statement.roles.map(({ name }) => name);
+  const dropsNothing = (now: RolesDescriptor): boolean =>
+    names.every((name) => roleNamed(now, name) === undefined);
   if (!createsRoles(privileges, roles)) throw denied('permission denied to drop role');
+  if (!editor.dependOn(roles, `absent ${JSON.stringify(names)}`, dropsNothing))
+    roles = yield* editor.lockedRoles();
   for (const spec of statement.roles) {
     if (spec.who !== undefined || spec.name === 'public') {
       const message = 'cannot use special role specifier in DROP ROLE';

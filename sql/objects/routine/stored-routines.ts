@@ -83,8 +83,9 @@ function* changeOverloads(
 }
 
 function* noteOverloaded(editor: SchemaEditor, name: string): Steps<void> {
-  const roles = yield* editor.rolesInTxn();
-  const { overloadedNames = [] } = roles;
-  if (!overloadedNames.includes(name))
-    yield* editor.writeRoles({ ...roles, overloadedNames: [...overloadedNames, name] });
+  yield* editor.editRoles((roles) => {
+    const { overloadedNames = [] } = roles;
+    if (overloadedNames.includes(name)) return roles;
+    return { ...roles, overloadedNames: [...overloadedNames, name] };
+  });
 }

@@ -40,9 +40,7 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
   const kept = name === FIRST_SCHEMA ? undefined : before?.oid;
   const oid = kept ?? (yield* editor.newObjectId());
   yield* catalog.writeSchema({ name: to, oid, comment: before?.comment });
-  const roles = yield* editor.rolesInTxn();
-  const after = withSchemaName(roles, name, to);
-  if (after !== roles) yield* editor.writeRoles(after);
+  yield* editor.editRoles((roles) => withSchemaName(roles, name, to));
   yield* renamePublishedSchema(editor, name, { name: to, schemaOid: oid });
   // The schema may contain objects that other roles own.
   const mover = editor.asSuperuser();

@@ -6,7 +6,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
-import { ROLES_ID, SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
+import { SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
 import { changeDatabase } from '../../objects/database/database-changes.ts';
@@ -46,7 +46,6 @@ export function* runDatabaseStatement(
     const ports = {
       waitForOtherSessions: (database: number, isForced: boolean) =>
         waitForOtherSessions(ctx, database, isForced),
-      lockRoles: () => wait(txn.lockTable(ROLES_ID, editor.ports.lock)),
       dropReplicationSlots: (database: number) =>
         wait(deleteSlotsOf(ctx.shared.kv, txn, { database, signal: ctx.signal })),
     };

@@ -24,6 +24,7 @@ import { asOfTimestamp } from '../run/as-of-time.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { changeSetting, joinMessage } from './setting-statements.ts';
+import { commitIfRolesAllow, writeRoleEdits } from './role-commit.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
@@ -261,13 +262,18 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
+    const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
+    if (roles?.hasPendingEdits === true) yield* writeRoleEdits(ctx, block);
     // Queue the notifications last, because that takes a lock that blocks every other NOTIFY until this commit ends.
     if (ctx.notifications.count > 0) {
       beforeNotify = block.txn.mark();
       yield* ctx.notifications.beforeCommit(block.txn);
     }
     const { hasWrites } = block.txn;
-    const ts = yield* wait(block.txn.commit(log !== undefined));
+    const ts =
+      roles?.hasPendingConditions === true
+        ? yield* commitIfRolesAllow(block)
+        : yield* wait(block.txn.commit(log !== undefined));
     if (hasWrites) ctx.noteCommit(ts);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;

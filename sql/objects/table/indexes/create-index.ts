@@ -82,8 +82,6 @@ export function* createSchema(
   yield* catalog.writeSchema({ name, oid: yield* editor.newObjectId() });
   const kept = yield* ownedBy(editor, made.owner, 'n', undefined);
   if (kept.owner === undefined && kept.acl === undefined) return made;
-  yield* editor.writeRoles(
-    withObject(yield* editor.rolesInTxn(), { kind: 'n', of: name, ...kept }),
-  );
+  yield* editor.editRoles((roles) => withObject(roles, { kind: 'n', of: name, ...kept }));
   return made;
 }

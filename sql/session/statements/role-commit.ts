@@ -1,0 +1,62 @@
+/**
+ * The part of COMMIT that checks what a block's schema changes need from the roles (role-dependencies.ts). The roles
+ * descriptor joins the read set only here, so the checked version is the one at the commit timestamp.
+ */
+import type { KvMark, LockOptions, SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import { KvError, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
+import { ROLES_KEY } from '../../catalog/store/txn-catalog.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { makeEditor } from './session-editor.ts';
+
+const TRIES_MAX = 5;
+/** The wait is short, because an open block that has changed a role holds this lock until it ends. */
+const SHARED_LOCK: LockOptions = { strength: 'key share', wait: 'block', timeoutMs: 1000 };
+
+/** Applies the block's edits to the newest roles descriptor. */
+export function* writeRoleEdits(ctx: SessionContext, block: TransactionBlock): Steps<void> {
+  const hooks = { note: () => undefined, buildLater: undefined };
+  // After this mark, a read that has changed is a conflict, and not a reason to restart a statement.
+  block.txn.mark();
+  yield* makeEditor(ctx, block, { text: '' }, hooks).writeRoleEdits();
+}
+
+/**
+ * Commits a block that has conditions on the roles. If only the roles descriptor makes validation fail, the snapshot
+ * advances, and the conditions are checked again. The transaction stays open after a conflict.
+ */
+export function* commitIfRolesAllow({ txn, catalog }: TransactionBlock): Steps<Timestamp> {
+  for (let tries = 1; ; tries++) {
+    const mark = txn.mark();
+    let roles = yield* catalog.storedRoles();
+    if (tries > 1 || roles.version < (yield* catalog.roles()).version) {
+      yield* advance(txn, mark, tries > 1);
+      roles = yield* catalog.storedRoles();
+    }
+    // The conditions may have come from an outdated cache, which would make every retry fail too.
+    catalog.noteCommittedRoles(roles);
+    catalog.roleDependencies.replayOn(roles);
+    try {
+      return yield* wait(txn.commit(true));
+    } catch (error) {
+      const isOfRoles = error instanceof ReadConflict && error.key === ROLES_KEY;
+      if (!isOfRoles || tries >= TRIES_MAX) throw error;
+      txn.forgetReads(mark);
+    }
+  }
+}
+
+/** Moves the snapshot to the present. With `locks`, tries to keep further role changes out until the commit. */
+function* advance(txn: SessionTxn, mark: KvMark, locks: boolean): Steps<void> {
+  txn.forgetReads(mark);
+  try {
+    if (locks) yield* wait(txn.lockTable(ROLES_ID, SHARED_LOCK));
+  } catch (error) {
+    if (!(error instanceof KvError) || error.code !== 'lock_timeout') throw error;
+  }
+  yield* wait(txn.restart(mark));
+}
