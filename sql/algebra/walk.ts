@@ -309,6 +309,35 @@ export function isVolatileRel(rel: Rel): boolean {
   return answer;
 }
 
+/**
+ * Returns true if a client may be able to tell for which rows the expression was evaluated. Even an immutable routine can
+ * raise a notice, or call a function with side effects.
+ */
+export function mayBeObserved(scalar: Scalar): boolean {
+  return someScalar(scalar, (s) => {
+    if (s.kind === 'subquery') {
+      return mayBeObservedRel(s.query) || s.comparisons.some(({ right }) => mayBeObserved(right));
+    }
+    return isVolatileCall(s) || (s.kind === 'call' && s.fn.routine !== undefined);
+  });
+}
+
+const observedRels = new WeakMap<Rel, boolean>();
+
+export function mayBeObservedRel(rel: Rel): boolean {
+  let answer = observedRels.get(rel);
+  if (answer === undefined) {
+    const hasSetCalls = rel.kind === 'function' || rel.kind === 'project set';
+    answer =
+      rel.kind === 'change' ||
+      (hasSetCalls && rel.calls.some(({ fn }) => fn.routine !== undefined)) ||
+      scalarsOf(rel).some(mayBeObserved) ||
+      inputsOf(rel).some(mayBeObservedRel);
+    observedRels.set(rel, answer);
+  }
+  return answer;
+}
+
 /** Collects the columns that an expression references, including the outer references of its subqueries. */
 export function columnsIn(scalar: Scalar, into: Set<ColumnId> = new Set()): Set<ColumnId> {
   if (scalar.kind === 'column') into.add(scalar.id);

@@ -7,6 +7,7 @@ import { internalError } from '../errors/sql-error.ts';
 import type { ChangeReader } from '../exec/operators/change-operator.ts';
 import type { Row } from '../types/datum.ts';
 import type { Execution } from './execution.ts';
+import type { JoinValues } from './filters/join-values.ts';
 
 export interface Frame extends ScalarFrame {
   readonly execution: Execution;
@@ -14,6 +15,8 @@ export interface Frame extends ScalarFrame {
   readonly reader?: ChangeReader;
   /** Set for the nodes below a sort with a limit. */
   readonly cutoff?: Cutoff;
+  /** The values of the joins above that narrow the reads of scans below. */
+  readonly joinValues?: readonly JoinValues[] | undefined;
 }
 
 /** The cutoff of one execution of a sort (filters/cutoff.ts). */

@@ -142,6 +142,8 @@ interface PlanSummary {
   keyed: number;
   /** Number of columns that the planner has generated. Their ids are negative. */
   made: number;
+  /** Number of joins and caches whose values narrow a read (see filters/narrowing.ts). */
+  narrowings: number;
   /** True if a scan reads `row_revision`, which needs a transaction. */
   readsRevisions: boolean;
 }
@@ -180,6 +182,7 @@ export class PlanBuilder {
       subplans: 0,
       keyed: 0,
       made: 0,
+      narrowings: 0,
       readsRevisions: false,
     },
   ) {
@@ -218,7 +221,7 @@ export class PlanBuilder {
     return new RowEnv(columns, this.#outer, (scalar, env) => {
       const known = planned?.get(scalar);
       if (known !== undefined) return known;
-      const { subplan, hashed } = planSubquery(this, scalar);
+      const { subplan, hashed } = planSubquery(this, scalar, env);
       // An expression with a subquery is only evaluated within its plan, so its frame is a `Frame`.
       const compiled = compileSubquery(scalar, { subplan, hashed }, env) as Compiled;
       const isRepeated = subplan.outer.columns.length > 0;

@@ -244,6 +244,23 @@ describe('a read that is followed by a write', () => {
     expect([await shop.after(100, same), matching.said]).toEqual(['SELECT 1 1', 'INSERT 0 1']);
   });
 
+  it.each([
+    'select count(*) from t, lateral (select count(*) from log where log.v = t.k) n where k = $',
+    'select count(log.v) from t left join log on log.v = t.k where k = $',
+    'select count(*) from log where v in (select k from t where k = $)',
+  ])('queues scans for each join value: %s', async (text) => {
+    const shop = await Shop.open(4);
+    const find = (v: number): string => text.replace('$', String(v));
+    const add = (v: number): string => `insert into log values (${v})`;
+    await shop.teach(find(0), add(0));
+    for (const client of [0, 1, 2]) await shop.run(client, 'begin');
+    await shop.run(0, find(1));
+    expect((await shop.start(1, find(2))).said).toMatch(/^SELECT 1/);
+    expect((await shop.start(3, add(3))).said).toBe('INSERT 0 1');
+    const [same, matching] = [await shop.start(2, find(1)), await shop.start(3, add(2))];
+    expect([same.said, matching.said]).toEqual([undefined, undefined]);
+  });
+
   it('stops reserving once most of its blocks only read', async () => {
     const shop = await Shop.open();
     await shop.teach(read(0), write(0, 1));

@@ -355,11 +355,9 @@ export function isTrusted(reader: Reader | undefined): boolean {
 function wantedBy(read: TrackedRead, filter: ReadFilter | undefined): Wanted | undefined {
   const advice = read.advisor.adviceFor(read.tableId);
   if (advice === undefined) return undefined;
-  const bytes = advice.isWholeTable ? undefined : filter?.encode();
-  if (filter === undefined || bytes === undefined) return { read, advice, filter: undefined };
-  const id = filter.identity;
-  const isSmall = bytes.length + id.length <= FILTER_BYTES_MAX;
-  return { read, advice, filter: isSmall ? { id, bytes } : undefined };
+  const rows = advice.isWholeTable ? undefined : filter?.forReservation();
+  const isSmall = rows !== undefined && rows.bytes.length + rows.id.length <= FILTER_BYTES_MAX;
+  return { read, advice, filter: isSmall ? rows : undefined };
 }
 
 function spansOf(request: SnapshotRead): readonly Span[] {

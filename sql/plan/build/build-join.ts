@@ -8,7 +8,6 @@ import type { JoinRel, Rel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { columnsIn, freeColumns, isVolatile, mayWait } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
-import type { Operator } from '../../exec/operator.ts';
 import { AlternativesIndex } from '../../exec/operators/alternatives-index.ts';
 import type { JoinShape } from '../../exec/operators/join-operators.ts';
 import { HashJoinOperator } from '../../exec/operators/hash-join.ts';
@@ -41,6 +40,7 @@ import { predicateIn } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { hashJoinCost, lookupJoinCost, loopJoinCost } from '../explain/explain-costs.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
+import { planSides } from '../filters/narrowed-join.ts';
 import { noteHashJoin } from './note-scan-uses.ts';
 
 export function buildJoin(
@@ -267,7 +267,7 @@ function mergeJoin(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode
       details: [`Merge Cond: ${order.pairs.map(formatJoinKey).join(' AND ')}`, ...details],
       open: (frame) =>
         new MergeJoinOperator(
-          opened({ left, right }, frame),
+          { left: left.open(frame), right: right.open(frame) },
           keys,
           shapeIn(shape, frame),
           frame.execution,
@@ -311,6 +311,7 @@ function hashOrLoopJoin(
     isOrdered: false,
     children: [left, right],
   };
+  const openSides = planSides(builder, rel, joinKind, { left, right });
   const alternatives = keys.length === 0 ? alternativesIn(rest, ids) : undefined;
   if (alternatives !== undefined) {
     const each = alternatives.map(({ left: ofLeft, right: ofRight, type }) => ({
@@ -329,7 +330,7 @@ function hashOrLoopJoin(
           left: keyOfRow([key.left], [key.type], frame),
           right: keyOfRow([key.right], [key.type], frame),
         }));
-        const inputs = opened({ left, right }, frame);
+        const inputs = openSides(frame);
         const index = new AlternativesIndex(found);
         return new LoopJoinOperator(inputs, shapeIn(shape, frame), frame.execution, index);
       },
@@ -342,11 +343,7 @@ function hashOrLoopJoin(
       cost: loopJoinCost,
       details,
       open: (frame) =>
-        new LoopJoinOperator(
-          opened({ left, right }, frame),
-          shapeIn(shape, frame),
-          frame.execution,
-        ),
+        new LoopJoinOperator(openSides(frame), shapeIn(shape, frame), frame.execution),
     };
   }
   const leftEnv = builder.env(left.columns);
@@ -367,10 +364,11 @@ function hashOrLoopJoin(
     details: [`Hash Cond: ${shown.join(' AND ')}`, ...details],
     open: (frame) => {
       const sieve = canSift ? { slots, passes: (row: Row) => operator.mayMatch(row) } : undefined;
+      const sides = openSides(frame, sieve);
       const operator: HashJoinOperator = new HashJoinOperator(
         {
-          left: counted.left(left.open(frame, sieve), frame),
-          right: counted.right(right.open(frame), frame),
+          left: counted.left(sides.left, frame),
+          right: counted.right(sides.right, frame),
         },
         { left: keyOfRow(leftKeys, types, frame), right: keyOfRow(rightKeys, types, frame) },
         shapeIn(shape, frame),
@@ -442,13 +440,6 @@ interface Shape {
   readonly mayWait: boolean;
   readonly onlyOffloads?: boolean;
   readonly goal?: RowGoal | undefined;
-}
-
-function opened(
-  { left, right }: Omit<Sides, 'needs'>,
-  frame: Frame,
-): { readonly left: Operator; readonly right: Operator } {
-  return { left: left.open(frame), right: right.open(frame) };
 }
 
 function shapeIn(

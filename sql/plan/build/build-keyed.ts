@@ -29,6 +29,9 @@ import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { chooseInverted } from '../../optimize/inverted-path.ts';
+import type { JoinValues } from '../filters/join-values.ts';
+import { cacheFrame, joinValuesIn } from '../filters/join-values.ts';
+import { planNarrowing } from '../filters/narrowing.ts';
 import type { CountJoined } from './note-scan-uses.ts';
 import { noteKeyedScan } from './note-scan-uses.ts';
 
@@ -90,9 +93,14 @@ interface CachedInput {
   readonly keys: OuterKeys;
   /** Conditions that are evaluated on the rows found in the cache. */
   readonly rest: readonly Scalar[];
-  /** Returns the statement's row cache, and creates it on first use. */
+  /** Returns the statement's row cache for the outer values of `frame`, and creates it on first use. */
   rowsIn(frame: Frame, budgetOf: typeof MemoryBudget.forUnspillable): KeyedRows;
   read(rows: KeyedRows, frame: Frame): Operator;
+}
+
+interface Cache {
+  readonly rows: KeyedRows;
+  readonly values: JoinValues | undefined;
 }
 
 interface CacheLookup {
@@ -128,24 +136,27 @@ export function buildCachedInput(
   const ways = keys.ways.map((way, i) => compileLookupKey(way, i, env));
   const condition = rest.length === 0 ? undefined : env.compile(and(rest));
   const how = { mayWait: rest.some(mayWait), withSideEffects: rest.some(hasSideEffects) };
+  const narrowing = planNarrowing(rel, [...keys.covered, ...rest], builder.env([]), builder.found);
   return {
     input,
     keys,
     rest,
     rowsIn(frame, budgetOf) {
       const memo = statementMemo(frame);
-      let rows = memo.get(ways) as KeyedRows | undefined;
-      if (rows !== undefined) return rows;
+      const known = memo.get(ways) as Cache | undefined;
+      if (known !== undefined && known.values?.add(NO_ROW, frame) !== false) return known.rows;
+      // A cache that has to be replaced is not narrowed again, so that the relation is read at most twice.
+      const values = known === undefined ? joinValuesIn(narrowing, frame) : undefined;
+      values?.add(NO_ROW, frame);
       const { execution } = frame;
-      const fixed = { ...frame, outer: NO_ROW, memo };
+      const fixed = { ...cacheFrame(frame, values), outer: NO_ROW, memo };
       const source = {
         open: () => input.open(fixed),
         ways: ways.map((way) => (row: Row) => way.keyOf(row, fixed)),
       };
-      memo.set(
-        ways,
-        (rows = new KeyedRows(source, budgetOf('cache of keyed rows', execution), execution)),
-      );
+      const rows = new KeyedRows(source, budgetOf('cache of keyed rows', execution), execution);
+      // The second entry lets `closeCachedRows` find a replaced cache too, which may still have readers.
+      memo.set(ways, { rows, values } satisfies Cache).set(rows, rows);
       return rows;
     },
     read(rows, frame) {

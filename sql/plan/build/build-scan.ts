@@ -310,6 +310,7 @@ function compileScan(
   if (cutoff !== undefined) cutoff.sort.isUsed = true;
   const isForOrder = path.isOrdered && (needs.order?.keys.length ?? 0) > 0;
   const filtered = {
+    id: scan.keyColumn.id,
     table: scan.table,
     ordinals,
     env,

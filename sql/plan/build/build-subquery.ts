@@ -7,7 +7,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { resumed } from '../../../src/base/steps.ts';
-import type { ColumnId, SubqueryScalar } from '../../algebra/scalar.ts';
+import type { ColumnId, Scalar, SubqueryScalar } from '../../algebra/scalar.ts';
 import type { EvaluationRecord } from '../../exec/evaluation-wait.ts';
 import { EvaluationWait, emptyWait, evaluationRecord } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
@@ -31,6 +31,8 @@ import type { ScanNode } from './build-scan.ts';
 import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
 import { hashedResults, breakEvenRuns } from './hashed-subquery.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
+import { equalityOf, planNarrowing } from '../filters/narrowing.ts';
+import { BOOL } from '../../types/sql-type.ts';
 import { FIRST_ROW } from '../row-goal.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
@@ -82,7 +84,12 @@ interface SubqueryPlans {
   readonly hashed: HashedPlan | undefined;
 }
 
-export function planSubquery(builder: PlanBuilder, scalar: SubqueryScalar): SubqueryPlans {
+/** `outerEnv` is the environment of the expression that contains the subquery. */
+export function planSubquery(
+  builder: PlanBuilder,
+  scalar: SubqueryScalar,
+  outerEnv: CompileEnv,
+): SubqueryPlans {
   const { found } = builder;
   const columns = subqueryColumns(scalar);
   const first = found.scans.length;
@@ -107,9 +114,14 @@ export function planSubquery(builder: PlanBuilder, scalar: SubqueryScalar): Subq
   if (outer.columns.length > 0) return { subplan, hashed: undefined };
   found.keyed++;
   const afterRuns = breakEvenRuns(cost, costOf(own.filter(({ readsMany }) => readsMany)));
+  const ties = keys.flatMap(({ left: right, right: left }): Scalar[] => {
+    const operator = equalityOf(left, right);
+    return operator === undefined ? [] : [{ kind: 'binary', type: BOOL, operator, left, right }];
+  });
   return {
     subplan,
     hashed: {
+      narrowing: planNarrowing(whole.rel, ties, outerEnv, found),
       node,
       env,
       keys,

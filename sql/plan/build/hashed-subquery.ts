@@ -19,6 +19,9 @@ import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
 import type { Row } from '../../types/datum.ts';
 import type { EquiKey } from './equi-keys.ts';
 import { compileKey, keyOfRow } from './equi-keys.ts';
+import type { JoinValues } from '../filters/join-values.ts';
+import { cacheFrame, joinValuesIn } from '../filters/join-values.ts';
+import type { Narrowing } from '../filters/narrowing.ts';
 import type { PlanNode } from '../plan-node.ts';
 
 export interface HashedPlan {
@@ -27,6 +30,8 @@ export interface HashedPlan {
   /** The correlation equalities, with the outer expression on the left. */
   readonly keys: readonly EquiKey[];
   readonly isFirstOnly: boolean;
+  /** Narrows the read of the plan to the outer values whose results are used. */
+  readonly narrowing: Narrowing | undefined;
   /** Number of per-row runs that cost as much as one run of this plan. */
   readonly afterRuns: number;
 }
@@ -42,6 +47,7 @@ export type Gather<T> = (known: T | undefined, row: Row, frame: Frame) => T;
 interface Results<T> {
   readonly keys: NumberedKeys;
   readonly values: readonly T[];
+  readonly joinValues: JoinValues | undefined;
   /** The result for all keys that have no rows. It is computed on first use. */
   ofNone?: { readonly value: T };
 }
@@ -99,7 +105,9 @@ export function hashedResults<T>(
   const keyOf = compileKey(outer, types);
   return (row, frame) => {
     const results = (frame.memo.get(plan) as State<T> | undefined)?.results;
-    if (results === undefined) return resultOf(row, frame);
+    if (results === undefined || results.joinValues?.add(row, frame) === false) {
+      return resultOf(row, frame);
+    }
     const key = keyOf(row, frame);
     const number = key === undefined ? ABSENT : results.keys.find(key);
     if (number !== ABSENT) return results.values[number] as T;
@@ -109,7 +117,7 @@ export function hashedResults<T>(
 }
 
 function* runOnce<T>(
-  { node, isFirstOnly }: HashedPlan,
+  { node, isFirstOnly, narrowing }: HashedPlan,
   {
     state,
     gather,
@@ -129,10 +137,11 @@ function* runOnce<T>(
     if (number === ABSENT) values[keys.add(key)] = gather(undefined, row, frame);
     else values[number] = gather(values[number], row, frame);
   };
-  const operator = node.open(frame);
+  const joinValues = joinValuesIn(narrowing, frame);
+  const operator = node.open(cacheFrame(frame, joinValues));
   try {
     yield* visitRows(operator, take, new Yielder(frame.execution));
-    state.results = { keys, values };
+    state.results = { keys, values, joinValues };
     // The budget is released together with the frame's cached results.
     frame.memo.set(budget, budget);
   } catch (error) {

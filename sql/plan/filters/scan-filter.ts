@@ -6,10 +6,10 @@
  * The shape is built on the first execution in a transaction. A filter is encoded only when it is sent or needed.
  */
 import { must } from '../../../src/base/assert.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+import type { ReadFilter, ReservedRows } from '../../../src/base/kv/read-filter.ts';
 import { attempt } from '../../../src/base/kv/read-filter.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
-import type { Scalar } from '../../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import {
   columnsIn,
   isImmutable,
@@ -32,10 +32,14 @@ import { TEXT_ARRAY } from '../../functions/text/text-lists.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { TEXT } from '../../types/sql-type.ts';
+import { BOOL, TEXT } from '../../types/sql-type.ts';
+import { or } from '../../binder/expressions/predicates.ts';
 import type { CutoffRequest } from './cutoff.ts';
 import type { FilterShape } from './filter-codec.ts';
 import { encodeFilter, shapeText } from './filter-codec.ts';
+import type { JoinValues } from './join-values.ts';
+import type { Narrowing } from './narrowing.ts';
+import { operandOf } from './narrowing.ts';
 
 /** Limit on the expression nodes of a filter. Conditions beyond it are left out. */
 const TERMS_MAX = 500;
@@ -56,6 +60,8 @@ const SEARCH_OPERATORS: ReadonlySet<string> = new Set('~ ~* !~ !~* @> <@ ?| ?&'.
 const SEARCHED_TYPES: ReadonlySet<string> = new Set(['text', 'citext', 'jsonb']);
 
 export interface FilteredScan {
+  /** The id of the scan's key column, by which a `Narrowing` refers to it. */
+  readonly id: ColumnId;
   readonly table: TableDescriptor;
   /** The ordinal of the table column in each slot of `env`. These are all the columns that the statement uses. */
   readonly ordinals: readonly number[];
@@ -75,6 +81,8 @@ export interface ScanFilters {
 
 export const NO_FILTERS: ScanFilters = { ofRows: () => undefined, ofColumns: () => undefined };
 
+const NO_JOINS: readonly JoinValues[] = [];
+
 export function planScanFilters(scan: FilteredScan): ScanFilters {
   let columnFilter: ReadFilter | undefined;
   const usesAll = scan.ordinals.length === scan.table.columns.length;
@@ -82,29 +90,40 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     if (usesAll) return undefined;
     return (columnFilter ??= new ScanFilter(new ShapeBuilder(scan, false).finish(), NO_ROW));
   };
-  let withStable: Template | undefined;
-  let withoutStable: Template | undefined;
+  let templates: Map<string, Template> | undefined;
   const ofRows = (frame: Frame): ReadFilter | undefined => {
     const { txn, reads } = frame.execution;
     if (txn === undefined) return undefined;
     // A scan through a view of the transaction can outlast a change of settings, and so of stable functions.
-    const template =
-      reads === undefined
-        ? (withStable ??= templateOf(scan, true))
-        : (withoutStable ??= templateOf(scan, false));
+    const allowsStable = reads === undefined;
+    const joins = frame.joinValues ?? NO_JOINS;
+    let key = allowsStable ? 'stable' : 'immutable';
+    for (const { narrowing } of joins) key += ` ${narrowing.id}`;
+    let template = (templates ??= new Map<string, Template>()).get(key);
+    if (template === undefined) {
+      templates.set(key, (template = templateOf(scan, allowsStable, joins)));
+    }
     if (template.isEmpty) return ofColumns();
     // A parameter may fail although no row would have needed its value.
     const parameters = attempt(() => template.parameters.map((each) => each(NO_ROW, frame)));
     if (parameters === undefined) return ofColumns();
     const isOwn = frame.cutoff?.sort === scan.cutoff?.sort;
-    return new ScanFilter(template, parameters, isOwn ? frame.cutoff : undefined);
+    return new ScanFilter(template, parameters, isOwn ? frame.cutoff : undefined, joins);
   };
   return { ofRows, ofColumns };
+}
+
+/** A parameter that holds the values of one operand of a join. `join` is a position in `Frame.joinValues`. */
+interface JoinedParameter {
+  readonly index: number;
+  readonly join: number;
+  readonly operand: number;
 }
 
 interface Template {
   readonly shape: string;
   readonly parameters: readonly Compiled[];
+  readonly joined: readonly JoinedParameter[];
   readonly sortKeyCount: number;
   /** True if there are neither conditions nor sort keys. */
   readonly isEmpty: boolean;
@@ -114,39 +133,57 @@ class ScanFilter implements ReadFilter {
   readonly #template: Template;
   readonly #parameters: Row;
   readonly #cutoff: Cutoff | undefined;
-  #identity: string | undefined;
+  readonly #joins: readonly JoinValues[];
+  #reserved: { readonly rows: ReservedRows | undefined } | undefined;
   #encoded: { readonly last: Row | undefined; readonly bytes: Buffer | undefined } | undefined;
 
-  constructor(template: Template, parameters: Row, cutoff?: Cutoff) {
+  constructor(template: Template, parameters: Row, cutoff?: Cutoff, joins = NO_JOINS) {
     this.#template = template;
     this.#parameters = parameters;
     this.#cutoff = cutoff;
+    this.#joins = joins;
   }
 
-  get identity(): string {
-    const { shape } = this.#template;
-    this.#identity ??= encodeFilter(shape, this.#parameters, NO_ROW)?.toString('latin1') ?? shape;
-    return this.#identity;
+  forReservation(): ReservedRows | undefined {
+    if (this.#reserved === undefined) {
+      const bytes = this.#encodeWith(NO_ROW);
+      this.#reserved = { rows: bytes && { id: bytes.toString('latin1'), bytes } };
+    }
+    return this.#reserved.rows;
   }
 
   encode(): Uint8Array | undefined {
     const last = this.#cutoff?.last;
     if (this.#encoded === undefined || this.#encoded.last !== last) {
-      const { shape, sortKeyCount } = this.#template;
-      const cutoff = last?.slice(0, sortKeyCount) ?? NO_ROW;
-      this.#encoded = { last, bytes: encodeFilter(shape, this.#parameters, cutoff) };
+      const { joined, sortKeyCount } = this.#template;
+      for (const { join } of joined) must(this.#joins[join]).seal();
+      this.#encoded = { last, bytes: this.#encodeWith(last?.slice(0, sortKeyCount) ?? NO_ROW) };
     }
     return this.#encoded.bytes;
   }
+
+  #encodeWith(cutoff: Row): Buffer | undefined {
+    const { shape, joined } = this.#template;
+    const parameters = [...this.#parameters];
+    for (const { index, join, operand } of joined) {
+      parameters[index] = must(this.#joins[join]).arrayOf(operand);
+    }
+    return encodeFilter(shape, parameters, cutoff);
+  }
 }
 
-function templateOf(scan: FilteredScan, allowsStable: boolean): Template {
+function templateOf(
+  scan: FilteredScan,
+  allowsStable: boolean,
+  joins: readonly JoinValues[],
+): Template {
   const builder = new ShapeBuilder(scan, allowsStable);
   // A volatile condition may have an effect for rows that the other conditions reject.
   if ([...scan.guard, ...scan.conditions].some(isVolatile)) return builder.finish();
   // Without all of the row security conditions, a conflict would reveal whether a hidden row satisfies the others.
   if (!scan.guard.every((condition) => builder.addCondition(condition))) return builder.finish();
   for (const condition of scan.conditions) builder.addCondition(condition);
+  for (const [join, { narrowing }] of joins.entries()) builder.addJoin(join, narrowing);
   // A row that sorts after the cutoff by the leading keys also does so by all keys.
   for (const key of scan.cutoff?.keys ?? []) if (!builder.addSortKey(key)) break;
   return builder.finish();
@@ -158,6 +195,7 @@ class ShapeBuilder {
   readonly #conditions: Scalar[] = [];
   readonly #order: SortKeyRel[] = [];
   readonly #parameters: Compiled[] = [];
+  readonly #joined: JoinedParameter[] = [];
   #slots = new Set<number>();
   #termsLeft = TERMS_MAX;
 
@@ -170,6 +208,23 @@ class ShapeBuilder {
     const portable = this.#portable(condition);
     if (portable !== undefined) this.#conditions.push(portable);
     return portable !== undefined;
+  }
+
+  addJoin(join: number, { conditions }: Narrowing): void {
+    const { id, env } = this.#scan;
+    for (const { scan, condition } of conditions) {
+      if (scan !== id) continue;
+      if ([...columnsIn(condition)].some((column) => env.slotOf(column) === undefined)) continue;
+      const known = this.#joined.length;
+      const portable = this.#portable(condition, join);
+      if (portable === undefined) continue;
+      // The arrays are NULL if the join had too many values.
+      const unknown = this.#joined.slice(known, known + 1).map(({ index }): Scalar => {
+        const operand: Scalar = { kind: 'parameter', type: TEXT_ARRAY, index };
+        return { kind: 'is null', type: BOOL, operand, negated: false };
+      });
+      this.#conditions.push(or([...unknown, portable]));
+    }
   }
 
   addSortKey({ expr, isDescending, isNullsFirst }: SortKeyRel): boolean {
@@ -190,13 +245,14 @@ class ShapeBuilder {
     return {
       shape: shapeText(shape),
       parameters: this.#parameters,
+      joined: this.#joined,
       sortKeyCount: this.#order.length,
       isEmpty: this.#conditions.length + this.#order.length === 0,
     };
   }
 
   /** Translates an expression for the leader. Returns undefined if the leader cannot or should not evaluate it. */
-  #portable(scalar: Scalar): Scalar | undefined {
+  #portable(scalar: Scalar, join = -1): Scalar | undefined {
     if (mayWait(scalar) || isVolatile(scalar) || someScalar(scalar, looksUpObjectNames)) {
       return undefined;
     }
@@ -212,7 +268,12 @@ class ShapeBuilder {
     if (text === undefined) return undefined;
     this.#termsLeft -= terms;
     this.#slots = slots;
-    for (const part of parts) this.#parameters.push(this.#scan.env.compile(part));
+    for (const part of parts) {
+      const operand = operandOf(part);
+      if (operand !== undefined)
+        this.#joined.push({ index: this.#parameters.length, join, operand });
+      this.#parameters.push(operand === undefined ? this.#scan.env.compile(part) : () => null);
+    }
     return translated;
   }
 
@@ -220,7 +281,9 @@ class ShapeBuilder {
   #translated(scalar: Scalar, parts: Scalar[]): Scalar {
     const { env } = this.#scan;
     const isOfRow = (part: Scalar): boolean =>
-      part.kind === 'tested' || (part.kind === 'column' && env.slotOf(part.id) !== undefined);
+      part.kind === 'tested' ||
+      (part.kind === 'quantified' && operandOf(part.right) !== undefined) ||
+      (part.kind === 'column' && env.slotOf(part.id) !== undefined);
     return rewriteScalar(scalar, (part) => {
       const type = storedType(part.type);
       if (!someScalar(part, isOfRow)) {

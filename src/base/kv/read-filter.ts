@@ -11,15 +11,21 @@ import { readOutside, readWithin } from '../span.ts';
 
 export interface ReadFilter {
   /**
-   * Equal for filters with the same conditions, parameter values and columns. It is computed on first use, and leaves
-   * out the cutoff of `ORDER BY ... LIMIT`, which is known only after the read.
+   * Describes the rows to reserve (TXN-22), by what is known before they are read. Returns undefined if the filter is too
+   * large. Validation must not rely on it.
    */
-  readonly identity: string;
+  forReservation(): ReservedRows | undefined;
   /**
    * Serializes the filter for a `FilterDecoder`. Returns undefined if it is too large. A later call may return a filter
    * that matches fewer rows, but never one that matches more.
    */
   encode(): Uint8Array | undefined;
+}
+
+export interface ReservedRows {
+  /** Equal for filters with the same conditions, values and columns. It leaves out the cutoff of `ORDER BY ... LIMIT`. */
+  readonly id: string;
+  readonly bytes: Uint8Array;
 }
 
 /** A span or an existence check in a read set. An existence check has no filter. */

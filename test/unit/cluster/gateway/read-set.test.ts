@@ -93,7 +93,10 @@ describe('the read set', () => {
 });
 
 describe('filters in the read set', () => {
-  const [one, two] = ['one', 'two'].map((identity) => ({ identity, encode: () => undefined }));
+  const [one, two] = [1, 2].map(() => ({
+    forReservation: () => undefined,
+    encode: () => undefined,
+  }));
   const filtersAt = (reads: ReadSet, key: Key): unknown[] =>
     reads.spans().flatMap((span) => (spanContains(span, key) ? [span.filter] : []));
 

@@ -1,0 +1,108 @@
+/**
+ * Narrows the read filters of one side of a join by the values that the other side supplied (TXN-20). For
+ * `page.id = text.page`, the scan of `text` gains the condition `text.page = ANY (the ids that occurred)`. The same
+ * applies to a relation that is cached for a correlated subquery, whose values come from the outer rows.
+ *
+ * Values affect only validation and reservations. The scan still returns all its rows.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { attempt } from '../../../src/base/kv/read-filter.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import { listArray } from '../../types/arrays/array.ts';
+import { datumBytes } from '../../types/datum-size.ts';
+import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
+import type { IdentityKey } from '../../types/identity.ts';
+import { identityKey } from '../../types/identity.ts';
+import type { Frame } from '../frame.ts';
+import type { Narrowing } from './narrowing.ts';
+
+/** Limits on the distinct values of one join. Beyond them, the read depends on the rows of all values. */
+const JOIN_VALUES_MAX = 128;
+const JOIN_VALUE_BYTES_MAX = 8 << 10;
+
+/** The values of one execution of a join. They must be added before any row that is joined with them is used. */
+export class JoinValues {
+  readonly narrowing: Narrowing;
+  /** The distinct values of each operand. Undefined once the read is no longer narrowed. */
+  #lists: Map<IdentityKey, Datum>[] | undefined;
+  #count = 0;
+  #bytes = 0;
+  /** True once a validation has relied on the values. The rows of other values may be stale from then on. */
+  #isSealed = false;
+
+  constructor(narrowing: Narrowing) {
+    this.narrowing = narrowing;
+    this.#lists = narrowing.operands.map(() => new Map());
+  }
+
+  get isNarrow(): boolean {
+    return this.#lists !== undefined;
+  }
+
+  /**
+   * Adds the values of a row of the other side. Returns false if that is too late, because the snapshot may have moved
+   * without validating their rows. The caller must then read those rows again.
+   */
+  add(row: Row, frame: Frame): boolean {
+    const lists = this.#lists;
+    if (lists === undefined) return true;
+    for (const [i, { value, isArray }] of this.narrowing.operands.entries()) {
+      const list = must(lists[i]);
+      const values = valuesOf(value, isArray, row, frame);
+      if (values === undefined) return this.widen();
+      for (const each of values) {
+        if (each === null) continue;
+        const bytes = datumBytes(each);
+        if (bytes > JOIN_VALUE_BYTES_MAX) return this.widen();
+        const key = identityKey([each]);
+        if (list.has(key)) continue;
+        if (this.#isSealed) return this.widen();
+        this.#bytes += bytes;
+        if (++this.#count > JOIN_VALUES_MAX || this.#bytes > JOIN_VALUE_BYTES_MAX) {
+          return this.widen();
+        }
+        list.set(key, each);
+      }
+    }
+    return true;
+  }
+
+  /** Makes the read depend on the rows of all values. Returns false if that is too late, like `add`. */
+  widen(): boolean {
+    if (!this.#isSealed) this.#lists = undefined;
+    return !this.#isSealed;
+  }
+
+  /** Called when a validation uses the values. */
+  seal(): void {
+    this.#isSealed = this.isNarrow;
+  }
+
+  /** Returns the values of an operand so far as an array, or NULL if the read is not narrowed. */
+  arrayOf(operand: number): Datum {
+    const list = this.#lists?.[operand];
+    return list === undefined ? null : listArray([...list.values()]);
+  }
+}
+
+/** Returns undefined if the operand fails. The join itself reports that error, if it needs the value. */
+function valuesOf(value: Compiled, isArray: boolean, row: Row, frame: Frame): Row | undefined {
+  const datum = attempt(() => value(row, frame));
+  if (datum === undefined) return undefined;
+  return isArray && datum !== null ? (datum as ArrayValue).elements : [datum];
+}
+
+/** Returns undefined if there is nothing to narrow, or if the execution's reads are not validated. */
+export function joinValuesIn(
+  narrowing: Narrowing | undefined,
+  { execution }: Frame,
+): JoinValues | undefined {
+  return narrowing === undefined || execution.txn === undefined
+    ? undefined
+    : new JoinValues(narrowing);
+}
+
+/** Returns the frame for filling a cache. A cache outlives the joins above it, so their values must not narrow it. */
+export function cacheFrame(frame: Frame, values: JoinValues | undefined): Frame {
+  return { ...frame, joinValues: values && [values] };
+}

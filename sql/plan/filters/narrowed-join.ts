@@ -1,0 +1,185 @@
+/**
+ * Opens the sides of a hash join or nested loop so that the values of one side narrow the other (join-values.ts). The
+ * values are complete before the narrowed side is read. Only one side is narrowed: if both were, a new pair of rows with
+ * a new value would match neither filter.
+ */
+import { assert } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import type { JoinRel } from '../../algebra/rel.ts';
+import { canRepeat, mayBeObservedRel } from '../../algebra/walk.ts';
+import type { Batch, ExecPorts, Operator, Visit } from '../../exec/operator.ts';
+import { BATCH_BYTES, BATCH_ROWS, Yielder, visitRows } from '../../exec/operator.ts';
+import type { JoinKind } from '../../exec/operators/join-operators.ts';
+import { NEEDS_RIGHT } from '../../exec/operators/join-operators.ts';
+import type { RuntimeFilter } from '../../exec/vectors/row-tests.ts';
+import type { Narrow } from '../../exec/vectors/selection.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
+import { conjunctsOf } from '../../optimize/conditions.ts';
+import { rowBytes } from '../../types/datum-size.ts';
+import type { Row } from '../../types/datum.ts';
+import type { Frame } from '../frame.ts';
+import type { PlanBuilder } from '../plan-builder.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { JoinValues } from './join-values.ts';
+import { joinValuesIn } from './join-values.ts';
+import { planNarrowing } from './narrowing.ts';
+
+interface Sides<T> {
+  readonly left: T;
+  readonly right: T;
+}
+
+/** `sieve` is the join's runtime filter for its left side. */
+export type OpenSides = (frame: Frame, sieve?: RuntimeFilter) => Sides<Operator>;
+
+/** The join kinds whose result depends only on the right rows that have a match. */
+const NEEDS_LEFT: ReadonlySet<JoinKind> = new Set(['inner', 'left', 'semi', 'anti', 'right semi']);
+
+/** `rel` has the sides in execution order, and `kind` is the kind for that order. The join reads its right side first. */
+export function planSides(
+  builder: PlanBuilder,
+  rel: JoinRel,
+  kind: JoinKind,
+  { left, right }: Sides<PlanNode>,
+): OpenSides {
+  const conjuncts = conjunctsOf(rel.condition);
+  const leftRows = rowsOf(rel.left);
+  const mayReadAhead =
+    NEEDS_LEFT.has(kind) &&
+    leftRows <= (NEEDS_RIGHT.has(kind) ? Math.min(rowsOf(rel.right), BATCH_ROWS) : BATCH_ROWS) &&
+    canRepeat(rel.left) &&
+    !mayBeObservedRel(rel.left);
+  const ofRight = mayReadAhead
+    ? planNarrowing(rel.right, conjuncts, builder.env(left.columns), builder.found)
+    : undefined;
+  const ofLeft =
+    ofRight === undefined && NEEDS_RIGHT.has(kind)
+      ? planNarrowing(rel.left, conjuncts, builder.env(right.columns), builder.found)
+      : undefined;
+  return (frame, sieve) => {
+    const values = joinValuesIn(ofRight ?? ofLeft, frame);
+    if (values === undefined) return { left: left.open(frame, sieve), right: right.open(frame) };
+    const narrowed = { ...frame, joinValues: [...(frame.joinValues ?? []), values] };
+    if (ofRight === undefined) {
+      const source = new ValueSource(right.open(frame), values, frame);
+      return { left: left.open(narrowed, sieve), right: source };
+    }
+    // The sieve cannot be used before the right side is read.
+    const source = new ReadAhead(left.open(frame), values, frame);
+    return {
+      left: source,
+      right: new AfterReadAhead(right.open(narrowed), source, frame.execution),
+    };
+  };
+}
+
+/** Collects the values of the rows that pass through it. */
+class ValueSource implements Operator {
+  readonly #input: Operator;
+  readonly #values: JoinValues;
+  readonly #frame: Frame;
+
+  constructor(input: Operator, values: JoinValues, frame: Frame) {
+    this.#input = input;
+    this.#values = values;
+    this.#frame = frame;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    const batch = yield* this.#input.next();
+    for (const row of batch ?? []) this.#collect(row);
+    return batch;
+  }
+
+  #collect(row: Row): void {
+    assert(this.#values.add(row, this.#frame), 'a join read its narrowed side too early');
+  }
+
+  visit(visit: Visit): Steps<void> {
+    const collect: Visit = (row) => {
+      this.#collect(row);
+      visit(row);
+    };
+    return visitRows(this.#input, collect, new Yielder(this.#frame.execution));
+  }
+
+  close(): void {
+    this.#input.close();
+  }
+}
+
+/** The left side, whose values are collected ahead of the join if it has no more rows than one batch. */
+class ReadAhead implements Operator {
+  readonly #input: Operator;
+  readonly #values: JoinValues;
+  readonly #frame: Frame;
+  #rows: Batch = [];
+  #state: 'unread' | 'open' | 'ended' = 'unread';
+
+  constructor(input: Operator, values: JoinValues, frame: Frame) {
+    this.#input = input;
+    this.#values = values;
+    this.#frame = frame;
+  }
+
+  *collect(): Steps<void> {
+    if (this.#state !== 'unread') return;
+    this.#state = 'open';
+    for (let bytes = 0; this.#values.isNarrow;) {
+      const batch = yield* this.#input.next();
+      if (batch === undefined) {
+        this.#state = 'ended';
+        return;
+      }
+      for (const row of batch) {
+        this.#values.add(row, this.#frame);
+        this.#rows.push(row);
+        bytes += rowBytes(row);
+      }
+      if (this.#rows.length >= BATCH_ROWS || bytes >= BATCH_BYTES) this.#values.widen();
+    }
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#rows.length > 0) return this.#rows.splice(0, BATCH_ROWS);
+    return this.#state === 'ended' ? undefined : yield* this.#input.next();
+  }
+
+  *visit(visit: Visit, first?: Narrow): Steps<void> {
+    const yielder = new Yielder(this.#frame.execution);
+    yield* yielder.each(this.#rows.splice(0), visit);
+    if (this.#state !== 'ended') yield* visitRows(this.#input, visit, yielder, first);
+  }
+
+  close(): void {
+    this.#rows = [];
+    this.#input.close();
+  }
+}
+
+/** The right side, which is read only after the values of the left side are known. */
+class AfterReadAhead implements Operator {
+  readonly #input: Operator;
+  readonly #left: ReadAhead;
+  readonly #ports: ExecPorts;
+
+  constructor(input: Operator, left: ReadAhead, ports: ExecPorts) {
+    this.#input = input;
+    this.#left = left;
+    this.#ports = ports;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    yield* this.#left.collect();
+    return yield* this.#input.next();
+  }
+
+  *visit(visit: Visit): Steps<void> {
+    yield* this.#left.collect();
+    yield* visitRows(this.#input, visit, new Yielder(this.#ports));
+  }
+
+  close(): void {
+    this.#input.close();
+  }
+}
