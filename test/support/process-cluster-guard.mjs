@@ -1,7 +1,7 @@
 /**
  * A guard process that briefly outlives its owner, to kill any remaining nodes and remove their directory. The owner
  * writes these lines to its standard input:
- * - `+PID`: kill this process with SIGKILL.
+ * - `+PID`: kill this process with SIGKILL. A negative number names a process group.
  * - `~PID`: stop this process with SIGTERM.
  * - `-PID`: forget a process that was added with `+`.
  * - `dir PATH`: remove this directory.

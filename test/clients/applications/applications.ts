@@ -1,31 +1,53 @@
 /** The applications that `npm run clients -- --applications` tests, and how one of them is run. */
-import { once } from 'node:events';
-import net from 'node:net';
+import { randomUUID } from 'node:crypto';
 import pg from 'pg';
-import { freePort } from '../../support/free-ports.ts';
-import type { ClusterNode } from '../../support/process-cluster.ts';
+import { airflow } from './airflow.ts';
+import { dbos } from './dbos.ts';
 import { directus } from './directus.ts';
 import type { Application, Runs } from './harness.ts';
 import { Harness } from './harness.ts';
+import { payload } from './payload.ts';
 import { prefect } from './prefect.ts';
+import type { Address } from './proxy.ts';
 import { redmine } from './redmine.ts';
 import { tryton } from './tryton.ts';
+import { unleash } from './unleash.ts';
 import { vendure } from './vendure.ts';
 
-export const APPLICATIONS: readonly Application[] = [directus, prefect, redmine, tryton, vendure];
+export const APPLICATIONS: readonly Application[] = [
+  airflow,
+  dbos,
+  directus,
+  payload,
+  prefect,
+  redmine,
+  tryton,
+  unleash,
+  vendure,
+];
 
-/** Runs the application in a new database of the server at `serverUrl`, and returns whether it passed. */
+/**
+ * Runs the application in a new database of the server at `serverUrl`, and returns whether it passed. The application's
+ * connections are spread over `nodes`.
+ */
 export async function driveApplication(
-  { name, drive }: Application,
-  { serverUrl, ...runs }: Runs & { serverUrl: string },
+  { name, drive, isStrict = false }: Application,
+  { serverUrl, nodes, ...runs }: Runs & { serverUrl: string; nodes: readonly Address[] },
 ): Promise<boolean> {
   const database = `clients_${name}`;
-  await query(serverUrl, `DROP DATABASE IF EXISTS ${database}`);
-  await query(serverUrl, `CREATE DATABASE ${database}`);
   const url = new URL(serverUrl);
   url.pathname = database;
-  const harness = new Harness(url.href, runs);
+  const login = new URL(url);
+  await query(serverUrl, `DROP DATABASE IF EXISTS ${database}`);
+  if (isStrict) {
+    [login.username, login.password] = [database, randomUUID()];
+    await query(serverUrl, `DROP ROLE IF EXISTS ${database}`);
+    await query(serverUrl, `CREATE ROLE ${database} LOGIN CREATEDB PASSWORD '${login.password}'`);
+  }
+  await query(serverUrl, `CREATE DATABASE ${database} ${isStrict ? `OWNER ${database}` : ''}`);
+  const harness = new Harness(runs, isStrict);
   try {
+    await harness.connect(login.href, nodes);
     await drive(harness);
   } catch (error) {
     console.log(`  ${String(error)}`);
@@ -61,18 +83,4 @@ async function query(url: string, text: string): Promise<Record<string, string |
   } finally {
     await client.end();
   }
-}
-
-/** Starts a load balancer that spreads connections over the nodes, and returns its URL. It ends with this process. */
-export async function startBalancer(nodes: readonly ClusterNode[]): Promise<string> {
-  let accepted = 0;
-  const server = net.createServer({ noDelay: true }, (client) => {
-    const { host, sqlPort } = nodes[accepted++ % nodes.length]!;
-    const node = net.connect({ host, port: sqlPort, noDelay: true });
-    client.on('error', () => node.destroy()).pipe(node);
-    node.on('error', () => client.destroy()).pipe(client);
-  });
-  const port = await freePort();
-  await once(server.listen(port, '127.0.0.1').unref(), 'listening');
-  return `postgres://postgres@127.0.0.1:${port}/postgres`;
 }

@@ -10,22 +10,33 @@ import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ProcessGuard } from '../../support/process-cluster-guard.ts';
 import type { Requirements } from '../run/packages.ts';
+import type { Address, WireError } from './proxy.ts';
+import { Proxy } from './proxy.ts';
 
 export const CLIENT_COUNT = 8;
-const FAILED_SHARE_MAX = 0.01;
+const FAILED_SHARE_MAX = { usual: 0.01, strict: 0.005 };
+/** Transaction rollbacks, system errors and internal errors. An application never causes these on purpose. */
+const FAILURE_CLASSES = /^(40|58|XX)/u;
 const START_MAX_MS = 900_000;
+const BACKGROUND_MAX_MS = 300_000;
 const POLL_MS = 500;
 const LOG_LINES_SHOWN = 30;
 const REASON_LENGTH_MAX = 300;
+const STATEMENT_LENGTH_MAX = 80;
 
 export interface Application extends Requirements {
   /** Programs that come from another source than the application. */
   readonly alsoNeeds?: Requirements;
+  /**
+   * A strict test connects as an ordinary role and allows fewer failures. It also counts each aborted transaction as a
+   * failure, even if the application hides or retries it.
+   */
+  readonly isStrict?: boolean;
   /** Migrates the schema, starts the application, runs its operations and checks its data. */
   readonly drive: (harness: Harness) => Promise<void>;
 }
 
-interface Program {
+export interface Program {
   readonly command: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Defaults to the harness's temporary directory. */
@@ -39,9 +50,11 @@ export interface Runs {
 }
 
 export class Harness {
-  /** The URL of an empty database. */
-  readonly url: string;
+  /** The URL of an empty database, once `connect` has resolved. */
+  url = '';
   readonly #runs: Runs;
+  readonly #isStrict: boolean;
+  #proxy: Proxy | undefined;
   /** A temporary directory, which also holds the output of the programs. */
   readonly dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-application-'));
   readonly #log = path.join(this.dir, 'output');
@@ -49,9 +62,17 @@ export class Harness {
   readonly #running = new Map<number, Promise<unknown>>();
   isPassed = true;
 
-  constructor(url: string, runs: Runs) {
-    this.url = url;
+  constructor(runs: Runs, isStrict = false) {
     this.#runs = runs;
+    this.#isStrict = isStrict;
+  }
+
+  /** Starts a proxy for the nodes, and sets `url`. The user and the database are those of `databaseUrl`. */
+  async connect(databaseUrl: string, nodes: readonly Address[]): Promise<void> {
+    this.#proxy = new Proxy(nodes, path.join(this.dir, 'statements'));
+    const url = new URL(databaseUrl);
+    url.host = await this.#proxy.listen();
+    this.url = url.href;
   }
 
   /** Runs a program to its end, and prints how long it took. */
@@ -59,11 +80,14 @@ export class Harness {
     const start = performance.now();
     if ((await this.#spawn(program)) !== 0) throw new Error(`${title} failed\n${this.#logTail()}`);
     console.log(`  ${title}: ${secondsSince(start)} s`);
+    printSqlErrors(this.#takeSqlErrors());
   }
 
-  /** Starts a program that runs until `stop`. */
-  start(program: Program): void {
-    void this.#spawn(program);
+  /** Starts a program that runs until `stop`. Returns a function that tells whether it is still running. */
+  start(program: Program): () => boolean {
+    let isRunning = true;
+    void this.#spawn(program).then(() => (isRunning = false));
+    return () => isRunning;
   }
 
   /** Starts a server, and resolves when it answers a request for `readyUrl`. */
@@ -89,6 +113,7 @@ export class Harness {
     const start = performance.now();
     const count = title.includes(this.#runs.only) ? this.#runs.count : CLIENT_COUNT;
     let next = 0;
+    printSqlErrors(this.#takeSqlErrors());
     const runClient = async (client: number): Promise<void> => {
       while (next < count) {
         try {
@@ -100,11 +125,24 @@ export class Harness {
       }
     };
     await Promise.all(Array.from({ length: CLIENT_COUNT }, (_, client) => runClient(client)));
-    const failed = count - results.length;
+    const errors = this.#takeSqlErrors();
+    const aborts = errors.filter(({ sqlState }) => FAILURE_CLASSES.test(sqlState));
+    const failed = Math.max(count - results.length, this.#isStrict ? aborts.length : 0);
     console.log(`  ${title}: ${failed} of ${count} failed, ${secondsSince(start)} s`);
     for (const [reason, times] of reasons) console.log(`    ${times} times: ${reason}`);
-    if (failed > count * FAILED_SHARE_MAX) this.isPassed = false;
+    printSqlErrors(errors);
+    if (failed > count * FAILED_SHARE_MAX[this.#isStrict ? 'strict' : 'usual'])
+      this.isPassed = false;
     return results;
+  }
+
+  /** Waits for background work of the application, such as a scheduler. */
+  async waitUntil(what: string, isDone: () => Promise<boolean>): Promise<void> {
+    const deadline = performance.now() + BACKGROUND_MAX_MS;
+    while (!(await isDone())) {
+      if (performance.now() > deadline) throw new Error(`timed out waiting until ${what}`);
+      await pause(POLL_MS);
+    }
   }
 
   /** Reports an invariant of the application's data. */
@@ -117,11 +155,18 @@ export class Harness {
 
   /** Ends the programs. The directory is kept after a failure, because their output explains it. */
   async stop(): Promise<void> {
-    for (const pid of this.#running.keys()) process.kill(pid, 'SIGKILL');
+    for (const pid of this.#running.keys()) killGroup(pid);
     await Promise.all(this.#running.values());
+    await this.#proxy?.close();
+    printSqlErrors(this.#takeSqlErrors());
     this.#guard.release();
     if (this.isPassed) fs.rmSync(this.dir, { recursive: true, force: true });
-    else console.log(`  the application's output is in ${this.#log}`);
+    else console.log(`  the application's output and statements are in ${this.dir}`);
+  }
+
+  /** Returns the errors that the database has sent since the last call. */
+  #takeSqlErrors(): WireError[] {
+    return this.#proxy?.errors.splice(0) ?? [];
   }
 
   /** Resolves with the exit code, or with null if the program was killed or could not start. */
@@ -136,6 +181,8 @@ export class Harness {
       // The user's environment could point the application at another database or service.
       env: { PATH: process.env.PATH, LANG: 'C.UTF-8', HOME: this.dir, DO_NOT_TRACK: '1', ...env },
       stdio: ['ignore', output, output],
+      // Each program gets its own process group, so that its workers end with it.
+      detached: true,
     });
     fs.closeSync(output);
     const exit = new Promise<number | null>((resolve) => {
@@ -147,10 +194,11 @@ export class Harness {
     });
     const { pid } = child;
     if (pid === undefined) return exit;
-    this.#guard.watch(pid);
+    this.#guard.watch(-pid);
     this.#running.set(pid, exit);
     child.once('exit', () => {
-      this.#guard.forget(pid);
+      killGroup(pid);
+      this.#guard.forget(-pid);
       this.#running.delete(pid);
     });
     return exit;
@@ -159,6 +207,23 @@ export class Harness {
   #logTail(): string {
     return fs.readFileSync(this.#log, 'utf8').split('\n').slice(-LOG_LINES_SHOWN).join('\n');
   }
+}
+
+function killGroup(pid: number): void {
+  try {
+    process.kill(-pid, 'SIGKILL');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
+}
+
+function printSqlErrors(errors: readonly WireError[]): void {
+  const counts = new Map<string, number>();
+  for (const { sqlState, message, statement } of errors) {
+    const text = `${sqlState} ${reasonOf(message)}, in: ${reasonOf(statement).slice(0, STATEMENT_LENGTH_MAX)}`;
+    counts.set(text, (counts.get(text) ?? 0) + 1);
+  }
+  for (const [text, times] of counts) console.log(`    ${times} times on the wire: ${text}`);
 }
 
 /** Sends a JSON request and returns the parsed response. Throws unless the status is 2xx. */

@@ -35,7 +35,7 @@ export async function migrateRedmine(count: number): Promise<boolean> {
     },
   });
   const ports = { postgres: postgres.port, quorate: cluster.node(2).sqlPort };
-  const harness = new Harness('', { count, only: '' });
+  const harness = new Harness({ count, only: '' });
   try {
     await query(ports.postgres, 'postgres', `CREATE ROLE ${NAME} LOGIN PASSWORD '${PASSWORD}'`);
     await query(ports.postgres, 'postgres', `CREATE DATABASE ${NAME} OWNER ${NAME}`);

@@ -16,7 +16,7 @@ import process from 'node:process';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
 import { ProcessCluster } from '../../support/process-cluster.ts';
-import { APPLICATIONS, driveApplication, startBalancer } from '../applications/applications.ts';
+import { APPLICATIONS, driveApplication } from '../applications/applications.ts';
 import type { Application } from '../applications/harness.ts';
 import { CLIENT_COUNT } from '../applications/harness.ts';
 import { migrateRedmine } from '../applications/redmine-migration.ts';
@@ -27,6 +27,8 @@ import type { Requirements } from './packages.ts';
 import { FOLDER, installPackages, installedVersion } from './packages.ts';
 import type { Result } from './results.ts';
 import { writeResults } from './results.ts';
+
+const POSTGRES_PORT = 5432;
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
@@ -129,12 +131,20 @@ try {
   const results = await runClients(clients, url);
   if (cluster !== undefined && results.length > 0) writeResults(results);
   process.exitCode = results.every(({ isPassed }) => isPassed) ? 0 : 1;
+  const { hostname, port } = new URL(url);
+  const nodes = cluster?.nodes.map(({ host, sqlPort }) => ({ host, port: sqlPort })) ?? [
+    { host: hostname, port: Number(port || POSTGRES_PORT) },
+  ];
   for (const application of applications) {
-    const serverUrl = cluster === undefined ? url : await startBalancer(cluster.nodes);
     print(
       `${application.name} ${(await installedVersion(application, application.packages[0] ?? '')) ?? ''}`,
     );
-    const isPassed = await driveApplication(application, { serverUrl, count, only: options.only });
+    const isPassed = await driveApplication(application, {
+      serverUrl: url,
+      nodes,
+      count,
+      only: options.only,
+    });
     print(`${application.name}: ${isPassed ? 'passes' : 'fails'}`);
     if (!isPassed) process.exitCode = 1;
   }
