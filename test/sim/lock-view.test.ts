@@ -1,5 +1,6 @@
 /** Checks that lock waits are visible from any node in `pg_locks`, `pg_blocking_pids()` and `pg_stat_activity`. */
 import { expect, it } from 'vitest';
+import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 /** Joins each waiting session with the session that holds the lock. */
@@ -42,3 +43,31 @@ it.each(['in a block', 'alone'])(
     await world.settle(two('ROLLBACK'));
   },
 );
+
+it('identifies a contended row alike on all nodes, by a number that does not depend on its key', async () => {
+  const pagesFor = async (keys: readonly [string, string]): Promise<string> => {
+    const at = await Setting.start(12);
+    const connect = (pid: number): Promise<Client> =>
+      at.world.settle(at.connect((pid % 3) + 1, 'quorate', 'u', pid));
+    const holder = await connect(1);
+    const rows = keys.map((key) => `('${key}')`).join();
+    const fill = `CREATE TABLE t (k text PRIMARY KEY); INSERT INTO t VALUES ${rows}`;
+    await at.all(holder, [fill, 'BEGIN', 'SELECT FROM t FOR UPDATE']);
+    const waiting: Promise<string>[] = [];
+    for (const [i, key] of [...keys, keys[0]].entries()) {
+      waiting.push((await connect(2 + i)).run(`DELETE FROM t WHERE k = '${key}'`));
+      await at.world.run(100);
+    }
+    const pages = "SELECT page FROM pg_locks WHERE locktype = 'tuple' ORDER BY pid";
+    const [seen = ''] = await at.all(await connect(5), [pages]);
+    expect(await at.all(await connect(6), [pages])).toEqual([seen]);
+    await at.all(holder, ['COMMIT']);
+    await at.world.settle(Promise.all(waiting));
+    return seen;
+  };
+  const seen = await pagesFor(['code-1', 'code-2']);
+  const [first, second, third] = seen.split(' ').slice(2);
+  expect(third).toBe(first);
+  expect(second).not.toBe(first);
+  expect(await pagesFor(['code-5', 'code-9'])).toBe(seen);
+});

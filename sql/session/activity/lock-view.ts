@@ -150,7 +150,7 @@ export class LockView {
 
 function* rowWait(
   session: ReportedSession,
-  { key, holders }: LockQueue,
+  { key, holders, waiting }: LockQueue,
   self: LockParty,
   isFirst: boolean,
 ): Iterable<SystemRow> {
@@ -159,7 +159,7 @@ function* rowWait(
     const tuple = {
       ...relation(session, tableId),
       locktype: 'tuple',
-      page: pseudoPageOf(key),
+      page: pseudoPageOf(must(waiting[0])),
       tuple: 1,
     };
     const make = isFirst ? granted : waitingFor;
@@ -186,11 +186,13 @@ function transactionOf(id: string): SystemRow {
   return { locktype: 'transactionid', transactionid: String(transactionNumber(id)) };
 }
 
-/** Hashes a row's key into a stand-in for the page number, because rows are not stored in heap pages. */
-function pseudoPageOf(key: string): number {
-  let hash = 0;
-  for (let i = 0; i < key.length; i++) hash = (Math.imul(hash, 31) + key.charCodeAt(i)) | 0;
-  return hash & 0x7fffffff;
+/**
+ * Returns a stand-in for the page number, because rows are not stored in heap pages. A transaction waits for one row at
+ * a time, so the first waiter identifies the row. Every role can read the number, so it must not depend on the key. Even
+ * a keyed hash would let a role test guesses, by waiting for keys of its choice in the same table.
+ */
+function pseudoPageOf(firstWaiter: LockParty): number {
+  return transactionNumber(firstWaiter.id) & 0x7fffffff;
 }
 
 function virtualOf({ pid, transaction, lockIds }: ReportedSession): string {
