@@ -1,7 +1,7 @@
 /**
- * Stores the pages of one transaction's write buffer. The first `memoryBytes` stay in memory, and the rest spill to a
- * scratch file, with a small cache of recently read pages. No space is freed until the transaction ends. File reads are
- * synchronous, like point reads of the storage engine.
+ * Stores the pages of one transaction's write buffer. The first `memoryBytes` stay in memory while the node has room,
+ * and the rest spill to a scratch file, with a small cache of recently read pages. No space is freed until the
+ * transaction ends. File reads are synchronous, like point reads of the storage engine.
  */
 import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { ScratchFile, ScratchFiles } from '../../../src/base/scratch.ts';
@@ -10,6 +10,8 @@ import { WritePage } from './write-page.ts';
 export interface SpillOptions {
   /** How many bytes of pages each transaction keeps in memory before it spills. */
   readonly memoryBytes: number;
+  /** The bytes of pages that all transactions of the node may still keep in memory. If undefined, there is no limit. */
+  readonly shared?: { freeBytes: number } | undefined;
   /** Where pages spill to. If undefined, all pages stay in memory. */
   readonly scratch: ScratchFiles | undefined;
 }
@@ -19,6 +21,7 @@ const CACHED_PAGES = 16;
 export class PageStore {
   readonly #spill: SpillOptions;
   #keptBytes = 0;
+  #isClosed = false;
   #file: ScratchFile | undefined;
   #fileBytes = 0;
   /** Recently read pages, by file offset. */
@@ -33,10 +36,12 @@ export class PageStore {
    * fails.
    */
   keep(page: WritePage): () => WritePage {
-    const { memoryBytes, scratch } = this.#spill;
+    const { memoryBytes, shared, scratch } = this.#spill;
     const bytes = page.encode();
-    if (scratch === undefined || this.#keptBytes < memoryBytes) {
+    const fits = this.#keptBytes < memoryBytes && (shared === undefined || shared.freeBytes > 0);
+    if (scratch === undefined || fits) {
       this.#keptBytes += bytes.length;
+      if (shared !== undefined && !this.#isClosed) shared.freeBytes -= bytes.length;
       const copy = WritePage.decode(bytes, page.count);
       return () => copy;
     }
@@ -49,6 +54,9 @@ export class PageStore {
   }
 
   close(): void {
+    const { shared } = this.#spill;
+    if (shared !== undefined && !this.#isClosed) shared.freeBytes += this.#keptBytes;
+    this.#isClosed = true;
     this.#file?.close();
   }
 

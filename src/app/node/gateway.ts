@@ -92,7 +92,11 @@ export function makeGateway(parts: GatewayParts): Gateway {
       peers,
     }),
     ids: new IdSource(self, hlc),
-    writeRoom: { memoryBytes: txnMemoryOf(settings), scratch: parts.scratch },
+    writeRoom: {
+      memoryBytes: txnMemoryOf(settings),
+      shared: { freeBytes: settings.txnBytes },
+      scratch: parts.scratch,
+    },
     disks: parts.disks,
     gate: new ContentionGate(env),
     contendedTables: new ContendedTables(env.clock, settings.deferAfterWaits),

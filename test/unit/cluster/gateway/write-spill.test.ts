@@ -139,3 +139,22 @@ it('finds its keys among many runs', () => {
   for (const key of keys) buffer.set(key, valueOf(0));
   expect(keys.filter((key) => buffer.get(key) === undefined)).toEqual([]);
 });
+
+it('spills early while other transactions use the memory that all share', () => {
+  const scratch = new MemoryScratch();
+  const shared = { freeBytes: 4 << 20 };
+  const filled = (): WriteBuffer => {
+    const buffer = new WriteBuffer({ memoryBytes: 1 << 30, shared, scratch });
+    for (let i = 0; i < 3000; i++) buffer.set(keyOf(1, i), Buffer.alloc(1000, i));
+    return buffer;
+  };
+  const first = filled();
+  expect(shared.freeBytes).toBeGreaterThan(0);
+  const others = [filled(), filled()];
+  // The last page that fits may exceed the limit.
+  expect(shared.freeBytes).toBeLessThanOrEqual(0);
+  expect(shared.freeBytes).toBeGreaterThan(-(64 << 10));
+  for (const buffer of others) expect(buffer.get(keyOf(1, 7))).toEqual(Buffer.alloc(1000, 7));
+  for (const buffer of [first, first, ...others]) buffer.close();
+  expect(shared.freeBytes).toBe(4 << 20);
+});
