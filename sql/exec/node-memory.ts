@@ -6,10 +6,13 @@
  * - Caches: parsed statements and plans (cache-memory.ts).
  *
  * Sessions, caches and operators that can spill are each limited to a fraction of the budget, so that none of them can
- * starve other statements.
+ * starve other statements. When the budget is full, small statements and sessions borrow from a reserve
+ * (memory-reserve.ts).
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Borrower } from './memory-reserve.ts';
+import { Loan, MemoryReserve } from './memory-reserve.ts';
 
 /**
  * `onMany(true)` is called when statements hold this much memory, and `onMany(false)` when they drop below half of it.
@@ -22,6 +25,7 @@ const SESSIONS_FRACTION = 5 / 8;
 
 export class NodeMemory {
   readonly bytesMax: number;
+  readonly reserve: MemoryReserve;
   readonly #onUsageChange: (holdsMany: boolean) => void;
   #heldBytes = 0;
   #sessionBytes = 0;
@@ -32,6 +36,7 @@ export class NodeMemory {
   /** `onMany` is called when statement memory rises to `HIGH_USAGE_BYTES`, and again when it falls below half of that. */
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
     this.bytesMax = bytesMax;
+    this.reserve = new MemoryReserve(bytesMax);
     this.#onUsageChange = onMany;
   }
 
@@ -62,11 +67,6 @@ export class NodeMemory {
 
   giveBackFromSession(bytes: number): void {
     this.#sessionBytes -= bytes;
-  }
-
-  /** Creates the memory account of a new statement. */
-  share(): StatementMemory {
-    return new StatementMemory(this);
   }
 
   /** Reserves memory for a statement. Returns false if it does not fit. */
@@ -102,14 +102,17 @@ interface Closable {
 
 export class StatementMemory {
   readonly node: NodeMemory;
+  readonly #borrower: () => Borrower;
+  #loan: Loan | undefined;
   #heldBytes = 0;
   #hasEnded = false;
   #closedAtEnd: Set<Closable> | undefined;
   /** Maps the size of each wide value to the number of batches that hold it. */
   #wideCounts: Map<number, number> | undefined;
 
-  constructor(node: NodeMemory) {
+  constructor(node: NodeMemory, borrower: () => Borrower) {
     this.node = node;
+    this.#borrower = borrower;
   }
 
   /**
@@ -121,15 +124,20 @@ export class StatementMemory {
 
   take(bytes: number): boolean {
     if (this.#hasEnded) return true;
-    if (!this.node.take(bytes)) return false;
+    if (!this.node.take(bytes) && !this.#borrow(bytes)) return false;
     this.#heldBytes += bytes;
     return true;
+  }
+
+  #borrow(bytes: number): boolean {
+    if (this.#loan?.isRepaid !== false) this.#loan = new Loan(this.node.reserve, this.#borrower());
+    return this.#loan.extend(bytes, this.#heldBytes);
   }
 
   giveBack(bytes: number): void {
     if (this.#hasEnded) return;
     this.#heldBytes -= bytes;
-    this.node.giveBack(bytes);
+    this.node.giveBack(this.#loan === undefined ? bytes : this.#loan.repayFrom(bytes));
   }
 
   /**

@@ -491,9 +491,10 @@ export class RoutineRunner implements SessionRoutines {
   }
 
   newMemoryCharge(): MemoryCharge {
-    const { settings, shared } = this.#ctx;
+    const { settings, keptMemory } = this.#ctx;
     const { workMemBytes } = settings.config;
-    return MemoryBudget.forUnspillable('function', { workMemBytes, memory: shared.memory.share() });
+    const memory = keptMemory.forStatement();
+    return MemoryBudget.forUnspillable('function', { workMemBytes, memory });
   }
 
   callStack(): string {

@@ -61,7 +61,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   // The read filter of a scan through a view does not depend on settings (TXN-20).
   const needsView = isWrittenBeside || plan.changesSettings;
   execution.reads = evalContext.reads = reads ?? (needsView ? ctx.block?.txn.view() : undefined);
-  const memory = ctx.shared.memory.share();
+  const memory = ctx.keptMemory.forStatement();
   execution.memory = memory;
   let rows: RowStream | undefined;
   try {

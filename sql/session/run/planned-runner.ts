@@ -447,9 +447,9 @@ function emptyTag(plan: Plan | undefined): string {
 }
 
 /** Returns the remaining rows of a statement that has run on a single-row route. There are none. */
-function exhausted(ctx: YieldContext & SessionWith<'shared.memory'>, plan: Plan): Opened {
+function exhausted(ctx: YieldContext & SessionWith<'keptMemory'>, plan: Plan): Opened {
   const running = { rows: new RowsOperator([]), tag: () => emptyTag(plan) };
-  const rows = new RowStream(running, ctx.shared.memory.share(), new Yielder(ctx));
+  const rows = new RowStream(running, ctx.keptMemory.forStatement(), new Yielder(ctx));
   return { rows, columns: plan.columns, plan };
 }
 

@@ -52,7 +52,7 @@ function* answerOf(
   const table = yield* ctx.related.byId(fence.tableId);
   if (table?.version !== fence.version) return undefined;
   const { offloader } = ctx;
-  const memory = ctx.shared.memory.share();
+  const memory = ctx.keptMemory.forStatement();
   const tally = new ScanTally();
   const site = { advise: () => undefined };
   const execution = {

@@ -47,7 +47,7 @@ import { must } from '../../../src/base/assert.ts';
 import { TriggerRunner } from '../routines/trigger-runner.ts';
 import { isHeapExhausted } from '../../../src/base/heap-gauge.ts';
 import { heapExhausted } from '../../errors/out-of-memory.ts';
-import { SessionMemory } from './session-memory.ts';
+import { SessionMemory, borrowerOf } from './session-memory.ts';
 import { SessionStatements } from './session-statements.ts';
 import { SessionOffloader } from '../evaluation/session-offloader.ts';
 import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
@@ -132,7 +132,7 @@ export class SessionState implements SessionContext {
     this.options = options;
     this.#roles = rolesIn(INITIAL_ROLES, shared.catalogCache.database);
     const user = new SessionUser(options.user, () => this.roles);
-    this.keptMemory = new SessionMemory(shared.memory);
+    this.keptMemory = new SessionMemory(shared.memory, () => borrowerOf(this.settings.config));
     this.prepared = new SessionStatements(this.keptMemory);
     this.portals = new SessionPortals(this.keptMemory);
     this.settings = new Settings(options.user, serverSettings, user, this.keptMemory);
@@ -305,7 +305,7 @@ export class SessionState implements SessionContext {
   readonly #deferredPorts: DeferredPorts = () => ({
     workMemBytes: this.settings.config.workMemBytes,
     scratch: this.shared.scratch,
-    memory: this.shared.memory.share(),
+    memory: this.keptMemory.forStatement(),
   });
 
   presentBlock(): TransactionBlock | undefined {

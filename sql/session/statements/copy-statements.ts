@@ -355,7 +355,7 @@ function* copySource(
   }
   const { columns } = plan;
   if (plan.asksForNames) yield* evalContext.findObjects();
-  const memory = ctx.shared.memory.share();
+  const memory = ctx.keptMemory.forStatement();
   let rows: Operator | undefined;
   try {
     const execution = executionOf(ctx, { parameters: [], evalContext });

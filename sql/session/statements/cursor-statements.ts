@@ -56,13 +56,13 @@ export function* declareCursor(
 }
 
 function cursorOf(
-  ctx: YieldContext & SessionWith<'portals' | 'settings' | 'shared.memory'>,
+  ctx: YieldContext & SessionWith<'portals' | 'settings' | 'keptMemory'>,
   { rows, columns }: Pick<Opened, 'rows' | 'columns'>,
   keeping: Keeping,
   skips?: RowTest,
 ): CursorRows {
   const { workMemBytes } = ctx.settings.config;
-  const budget = ctx.portals.budget({ workMemBytes, memory: ctx.shared.memory.share() });
+  const budget = ctx.portals.budget({ workMemBytes, memory: ctx.keptMemory.forStatement() });
   const ports = { kept: new RowStore(budget, ctx), yielder: new Yielder(ctx), skips };
   return new CursorRows(rows, columns?.length ?? 0, keeping, ports);
 }

@@ -37,7 +37,7 @@ export function* withReferentialWork<T>(
   use: (work: ReferentialWork) => Steps<T>,
 ): Steps<T> {
   const { txn, isExplicit: isInBlock } = block;
-  const memory = ctx.shared.memory.share();
+  const memory = ctx.keptMemory.forStatement();
   const work = new ReferentialWork({
     ...execPorts(ctx),
     tally: ctx.tally,

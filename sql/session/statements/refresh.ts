@@ -73,7 +73,7 @@ function* writeRows(
     { ...mode, maxRows: 0 },
   );
   const { txn, isExplicit: isInBlock } = must(ctx.block);
-  const memory = ctx.shared.memory.share();
+  const memory = ctx.keptMemory.forStatement();
   try {
     const format = new SessionEvalContext(ctx);
     const writer = new TableWriter(view, {

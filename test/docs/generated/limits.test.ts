@@ -84,7 +84,7 @@ const SHARES: Readonly<Record<keyof MemoryShares, readonly [use: string, atLimit
     'Frames queued for slow peers',
     'Further frames are dropped, and their senders retry.',
   ],
-  txnBytes: ['Uncommitted writes of transactions', 'See the next table.'],
+  txnBytes: ['Uncommitted writes of transactions', 'Large transactions spill to scratch files.'],
 };
 
 function sharesTable(): string {

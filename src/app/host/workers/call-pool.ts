@@ -97,7 +97,12 @@ export class CallPool implements CallRunner {
     const memory = this.#memory;
     const estimate = argumentBytes * (TRANSIT_COPIES + call.target.memoryFactor);
     const charged = Math.floor(Math.min(estimate, memory.bytesMax * BUDGET_FRACTION));
-    if (!memory.take(charged)) return failedWith(nodeIsFull(memory, 'function call'));
+    if (!memory.take(charged)) {
+      // Small calls run although the budget is full. The number of workers limits what they use together.
+      if (charged * this.#limits.count <= memory.reserve.shareBytes)
+        return this.#runInWorker(call, signal);
+      return failedWith(nodeIsFull(memory, 'function call'));
+    }
     try {
       return await this.#runInWorker(call, signal);
     } finally {
