@@ -46,6 +46,7 @@ import {
 import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import { columnNames } from '../parser/ast/column-names.ts';
+import { evaluating } from '../exec/evaluation-wait.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
 import type { Datum } from '../types/datum.ts';
@@ -170,7 +171,8 @@ export class ConstantPlanner {
       constantOf: (sql, type, named) => {
         const scalar = boundDefault(parseExpression(sql), { name: 'value', type }, sql, named);
         const isFixed = !isVolatile(scalar) && !mayWait(scalar);
-        return isFixed ? computed(scalar)(evalContext) : undefined;
+        const value = isFixed ? computed(scalar) : undefined;
+        return evaluating(() => value?.(evalContext));
       },
       valueOf: (sql, type, named) => {
         const value = this.columnDefault(sql, type, named);

@@ -1,4 +1,5 @@
 /** The interface through which DDL statements use the binder. */
+import type { Steps } from '../../src/base/steps.ts';
 import type { Expr, Query } from '../parser/ast/ast.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
@@ -40,10 +41,10 @@ export interface SchemaExpressions {
   /** Returns the names of the columns that the expression references. */
   columnsOf(expr: Expr): readonly string[];
   /**
-   * Evaluates a default expression once. Returns undefined if the expression is volatile or may have to wait, as
-   * `nextval()` does.
+   * Evaluates a default expression once. It may wait for the catalog, as a `regclass` literal does. Returns undefined
+   * if the expression is volatile, or calls a sequence or a routine.
    */
-  constantOf(sql: string, type: SqlType, named?: readonly Embedded[]): Datum | undefined;
+  constantOf(sql: string, type: SqlType, named?: readonly Embedded[]): Steps<Datum | undefined>;
   /** Returns a function that evaluates a default expression for one row. The function may throw `EvaluationWait`. */
   valueOf(sql: string, type: SqlType, named?: readonly Embedded[]): () => Datum;
   /** Returns a function that throws if a value violates the constraints of a domain within `type`. */

@@ -15,6 +15,7 @@ import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { checkColumnType } from '../../../ddl/type-usage.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { evaluating } from '../../../exec/evaluation-wait.ts';
 import { parseExpression } from '../../../parser/parse.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
 import { sameType } from '../../../types/sql-type.ts';
@@ -68,9 +69,9 @@ function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps
   const { type, defaultTypes } = column;
   const defaultSql = defaultSqlOf(column);
   if (hasDomains(type) && (yield* rows.isEmpty(before))) return;
-  if (defaultSql === undefined) expressions.valueCheck(type)(null);
+  if (defaultSql === undefined) yield* evaluating(() => expressions.valueCheck(type)(null));
   const constant =
-    defaultSql === undefined ? null : expressions.constantOf(defaultSql, type, defaultTypes);
+    defaultSql === undefined ? null : yield* expressions.constantOf(defaultSql, type, defaultTypes);
   if (defaultSql !== undefined && constant !== null) {
     if (constant !== undefined) {
       builder.replaceColumn({ ...column, missing: constant });
