@@ -9,6 +9,7 @@ import type { Notation } from '../../src/app/import/columns/column-profile.ts';
 import type { SourceOptions } from '../../src/app/import/sources/open-source.ts';
 import { openSource } from '../../src/app/import/sources/open-source.ts';
 import { convertRow, planNewTable } from '../../src/app/import/import-plan.ts';
+import { describePlan } from '../../src/app/import/import-report.ts';
 import { surveyFile } from '../../src/app/import/survey.ts';
 import type { TableOptions } from '../../src/app/import/layout/table-rows.ts';
 
@@ -28,6 +29,8 @@ export interface SampleAnalysis {
   readonly skipped: readonly string[];
   readonly warnings: readonly string[];
   readonly notes: readonly string[];
+  /** What the command prints about the columns. */
+  readonly report: string;
 }
 
 export async function analyzeSample(
@@ -43,6 +46,7 @@ export async function analyzeSample(
   return {
     columns: plan.columns.map(({ name, type }) => `${name} ${type}`),
     rows,
+    report: describePlan(plan, survey),
     skipped: survey.skipped.map(({ line, why }) => `${line} ${why}`),
     warnings: survey.warnings.map(({ line, what }) => `${line} ${what}`),
     notes: plan.columns.flatMap(({ name, note }) =>

@@ -73,6 +73,9 @@ const IMPORT_FLAGS = {
     description: 'Decimal separator of ambiguous numbers.',
     shownDefault: DETECTED,
   },
+  'trailing-minus': {
+    description: 'Read `5-` as -5, also in columns that do not look like amounts.',
+  },
   text: {
     value: 'column',
     description: 'Keep this column of a new table as text.',

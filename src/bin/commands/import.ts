@@ -24,6 +24,7 @@ export async function runImport(file: string, values: ImportFlags): Promise<numb
     header: headerOf(values.header),
     dates: choiceOf('dates', values.dates, DATE_ORDERS),
     decimal: choiceOf('decimal', values.decimal, ['.', ',']),
+    hasTrailingMinus: values['trailing-minus'],
     areAllRows: values['all-rows'],
     skipsUnknown: values['skip-unknown'],
     restarts: values.restart,

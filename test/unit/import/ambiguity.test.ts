@@ -45,11 +45,37 @@ describe('types', () => {
     [['101,102,103', '204,205,206'], '--decimal .'],
     [['2024-01-31 10:00:00.123456789'], 'six fractional digits'],
     [['1.0e999999', '1.5'], 'out of range'],
+    [['2-', '1', '3-'], '--trailing-minus'],
+    [['1,5-', '2,25', '3-'], '--trailing-minus'],
+    [['1990-', '2004'], '--trailing-minus'],
+    [['２－', '１'], '--trailing-minus'],
+    [['-2', '3-'], '--trailing-minus'],
+    [['12,50', '7,25', '5,-'], '"5,-"'],
+    [["1'200.50", '7.25', '80.-'], '"80.-"'],
   ])('%j stays text', async (values, note) => {
     const { columns, rows, notes } = await read(column(values));
     expect(columns[1]).toBe('v text');
     expect(rows.map((row) => row[1])).toEqual(values);
     expect(notes.join()).toContain(note);
+  });
+
+  it.each([
+    [['1.234,50-', '7'], {}, '-1234.50', '"1.234,50-" in line 2'],
+    [['12.50-', '3.00'], {}, '-12.50', '"12.50-" in line 2'],
+    [['20-', '1,234.50'], {}, '-20', '"20-" in line 2'],
+    [['20- €', '5 €'], {}, '-20', '"20- €" in line 2'],
+    [['(7.25)', '3.00'], {}, '-7.25', '"(7.25)" in line 2'],
+    [['2-', '1'], { hasTrailingMinus: true }, '-2', '"2-" in line 2'],
+  ])('reads %j with %j as negative, and says so', async (values, options, first, example) => {
+    const { rows, report } = await read(column(values), options);
+    expect(rows[0]?.[1]).toBe(first);
+    expect(report).toContain(`values like ${example} read as negative`);
+  });
+
+  it('does not take a decimal mark as evidence of a trailing minus', async () => {
+    const { columns, report } = await read(column(['2-', '1']), { decimal: ',' });
+    expect(columns[1]).toBe('v text');
+    expect(report).not.toContain('read as negative');
   });
 
   it('reads periods as thousands separators in a semicolon file, but not in IP addresses', async () => {

@@ -112,6 +112,18 @@ it('matches the columns of an existing table by name, ignoring order and formatt
   ]);
 });
 
+it('reads a trailing minus as a sign only in a numeric column, and says so', async () => {
+  await client.query('CREATE TABLE marks (balance int, grade text)');
+  const report = await load(sampleFile('marks.csv', 'balance,grade\n1,1\n2-,2-\n'));
+  expect(report.match(/.*read as negative/g)).toEqual([
+    expect.stringMatching(/balance .*values like "2-" in line 3/),
+  ]);
+  expect(await rowsOf('SELECT * FROM marks ORDER BY 1')).toEqual([
+    ['-2', '2-'],
+    ['1', '1'],
+  ]);
+});
+
 it.each([
   [
     'a real',

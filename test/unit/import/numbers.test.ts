@@ -20,6 +20,8 @@ it.each([
   ['1,23,4', undefined, undefined],
   ['\u22125', '-5', '-5'],
   ['5-', '-5', '-5'],
+  ['5,-', undefined, undefined],
+  ['5.-', undefined, undefined],
   ['-5-', undefined, undefined],
   ['1.5e-7', '1.5e-7', undefined],
   ['NaN', 'NaN', 'NaN'],

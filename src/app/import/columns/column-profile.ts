@@ -4,6 +4,7 @@
  */
 import type { Cell } from '../cell.ts';
 import { textOf } from '../cell.ts';
+import { AccountingSigns } from './accounting-signs.ts';
 import type { DateOrder } from './dates.ts';
 import { hasShortYear, readMoment } from './dates.ts';
 import { Evidence } from './evidence.ts';
@@ -13,10 +14,12 @@ import type { DecimalMark } from './numbers.ts';
 import { currencyOf, fitsDouble, fitsNumeric, isCode, isWhole, readNumber } from './numbers.ts';
 import { isMissing, readBoolean } from './words.ts';
 
-/** The decimal mark and date order that the user specified for all columns. */
+/** The notation that the user specified for all columns. */
 export interface Notation {
   readonly decimal?: DecimalMark | undefined;
   readonly dates?: DateOrder | undefined;
+  /** True if `5-` means -5, even in a column that does not look like amounts. */
+  readonly hasTrailingMinus?: boolean | undefined;
 }
 
 /** Integers with more digits may not fit in a `bigint`. */
@@ -39,6 +42,7 @@ export class ColumnProfile {
    */
   readonly numberLookAlikes: LookAlikes | undefined;
   readonly momentLookAlikes: LookAlikes | undefined;
+  readonly signs: AccountingSigns;
   hasShortYears = false;
   /** The number of values that the file format itself marks as numbers. */
   knownNumberCount = 0;
@@ -62,7 +66,9 @@ export class ColumnProfile {
   isFirstMissing = false;
 
   /** `separator` is the field separator of a delimited text file, and undefined for other formats. */
-  constructor(name: string, { decimal, dates }: Notation, separator: string | undefined) {
+  constructor(name: string, notation: Notation, separator: string | undefined) {
+    const { decimal, dates, hasTrailingMinus = false } = notation;
+    this.signs = new AccountingSigns(hasTrailingMinus);
     this.numberLookAlikes =
       decimal === undefined ? LookAlikes.ofNumbers(name, separator) : undefined;
     this.momentLookAlikes = dates === undefined ? LookAlikes.ofMoments(name) : undefined;
@@ -109,7 +115,10 @@ export class ColumnProfile {
       this.otherCurrency ??= { line, value: text };
     this.numbers.add(text, line);
     this.moments.add(text, line);
-    if (this.numbers.missCount === 0) this.numberLookAlikes?.add(text, line);
+    if (this.numbers.missCount === 0) {
+      this.numberLookAlikes?.add(text, line);
+      this.signs.add(text, line);
+    }
     if (this.moments.missCount === 0) {
       this.momentLookAlikes?.add(text, line);
       this.hasShortYears ||= hasShortYear(text);

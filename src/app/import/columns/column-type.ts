@@ -72,6 +72,11 @@ function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean)
   if (tellsTexts && profile.knownNumberCount < profile.valueCount) {
     return { type: TEXT, note: 'the file stores these numbers as strings' };
   }
+  const minus = profile.signs.doubt;
+  if (minus !== undefined) {
+    const note = `${describe(minus)} may not be a negative number; if it is, use --trailing-minus`;
+    return { type: TEXT, note };
+  }
   if (numbers.isContradictory) {
     return { type: TEXT, note: 'the column mixes decimal points and decimal commas' };
   }
@@ -93,6 +98,18 @@ function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean)
   if (shapes.has('fraction')) return { type: 'numeric' };
   if (firstSpaced !== undefined) return { type: TEXT, note: `because of ${describe(firstSpaced)}` };
   return { type: shapes.has('big') ? 'numeric' : 'bigint' };
+}
+
+/** Tells the user which accounting notations a column of this type reads as negative numbers. */
+export function signNote({ signs }: ColumnProfile, type: string): string | undefined {
+  if (!/^(?:smallint|integer|bigint|numeric|real|double precision)(?:\(.*\))?$/.test(type))
+    return undefined;
+  const examples = [signs.firstTrailingMinus, signs.firstParentheses].flatMap((each) =>
+    each === undefined ? [] : [describe(each)],
+  );
+  return examples.length === 0
+    ? undefined
+    : `values like ${examples.join(' and ')} read as negative`;
 }
 
 function momentType(profile: ColumnProfile, column: string): FoundType {

@@ -37,6 +37,8 @@ export function readNumber(text: string, mark: DecimalMark): string | undefined 
   const [, sign = '', whole = '', fraction = '', exponent, signBehind] = match;
   const digits = whole.replace(/\D/g, '');
   if (digits + fraction === '' || (sign !== '' && signBehind !== '')) return undefined;
+  // `5,-` and `5.-` are prices without cents in several countries, and not negative.
+  if (signBehind !== '' && match[3] === '') return undefined;
   const isNegative = (sign !== '' && sign !== '+') || signBehind !== '';
   return (
     (isNegative ? '-' : '') +
@@ -52,6 +54,13 @@ function normalizeNumberText(text: string): string {
     .replace(FULL_WIDTH, (character) => character.normalize('NFKC'))
     .replace(CURRENCY_AT_AN_END, '')
     .replace(/^\((.*)\)$/, '-$1');
+}
+
+/** Returns how the text marks a negative number, unless that is by a leading minus sign or not at all. */
+export function accountingSignOf(text: string): 'trailing minus' | 'parentheses' | undefined {
+  if (/\d$/.test(text)) return undefined;
+  if (/[)\uff09]$/.test(text)) return 'parentheses';
+  return normalizeNumberText(text).endsWith('-') ? 'trailing minus' : undefined;
 }
 
 export function currencyOf(text: string): string | undefined {
