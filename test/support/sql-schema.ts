@@ -61,7 +61,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       indexCondition: (expr) => printExpression(expr),
       withType: (table) => table,
       columnsOf: () => [],
-      constantOf: (sql) => (sql === '7' ? 7 : undefined),
+      constantOf: (sql) => wait(sql === '7' ? 7 : undefined),
       valueOf: () => () => null,
       view: () => {
         throw new Error('views are tested with whole sessions');
