@@ -13,6 +13,9 @@ import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { undefinedTable } from '../errors/sql-error.ts';
 import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
 import { fullName, plainName, relationOfText } from '../parser/names/relation-names.ts';
+import { parseExpression } from '../parser/parse.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { REGCLASS } from '../types/sql-type.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import type { Found } from './schema-names.ts';
 
@@ -32,8 +35,13 @@ export function* withQualifiedStrings(editor: SchemaEditor, written: Expr): Step
   return expr;
 }
 
-/** Does the same for a default, and fails with 42P01 if a sequence does not exist. */
-export function* qualifiedDefault(editor: SchemaEditor, expr: Expr): Steps<Expr> {
+/** Does the same for a default of a value of `type`, and fails with 42P01 if a sequence does not exist. */
+export function* qualifiedDefault(editor: SchemaEditor, written: Expr, type: SqlType): Steps<Expr> {
+  // Only a string with a cast is recognized as a relation's name in stored text.
+  const isRelation = written.kind === 'string' && type.oid === REGCLASS.oid;
+  const expr = isRelation
+    ? ({ ...parseExpression("''::regclass"), operand: written, position: written.position } as Expr)
+    : written;
   const sequences = new Set<unknown>();
   for (const literal of sequenceLiteralsIn(expr)) {
     const found = yield* relationNamedBy(editor, literal);

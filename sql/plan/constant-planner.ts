@@ -43,6 +43,7 @@ import {
   contextIn,
   contextOf,
 } from '../compile/row-expressions.ts';
+import type { BoundOverRow } from '../compile/row-expressions.ts';
 import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import { columnNames } from '../parser/ast/column-names.ts';
@@ -63,8 +64,14 @@ import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import { requireRunnableWithoutSession } from './stored-rules.ts';
+import { withBuiltInOids } from './built-in-oids.ts';
 import { resolveBody } from './standard-body.ts';
 import { storedRowFilter } from './publication-filter.ts';
+
+interface BoundExpression {
+  readonly expr: Expr;
+  readonly scalar: Scalar;
+}
 
 export class ConstantPlanner {
   readonly #checks = new WeakMap<TableDescriptor, Map<string, TableCheck>>();
@@ -135,6 +142,12 @@ export class ConstantPlanner {
   }
 
   schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions {
+    const bindFixed = (written: Expr, bind: (expr: Expr) => BoundOverRow): BoundExpression => {
+      const { ctx, scalar } = bind(written);
+      if (isImmutable(scalar)) return { expr: written, scalar };
+      const expr = withBuiltInOids(written, ctx, evalContext);
+      return { expr, scalar: bind(expr).scalar };
+    };
     return {
       defaultSql: (expr, column, type, named = []) =>
         defaultSql(expr, { name: column, type }, text, [type, ...named]),
@@ -142,8 +155,11 @@ export class ConstantPlanner {
         bindRow(table, expr, text, 'check constraints');
         return printExpression(toStore(expr, table));
       },
-      generatedSql: (expr, table, column) => {
-        if (!checkImmutable(bindGenerated(table, column, expr, text).scalar, table)) {
+      generatedSql: (written, table, column) => {
+        const { expr, scalar } = bindFixed(written, (each) =>
+          bindGenerated(table, column, each, text),
+        );
+        if (!checkImmutable(scalar, table)) {
           throw new SqlError(
             SQLSTATE.INVALID_OBJECT_DEFINITION,
             'generation expression is not immutable',
@@ -151,19 +167,21 @@ export class ConstantPlanner {
         }
         return textInIndex(toStore(expr, table));
       },
-      indexExpression: (expr, table) => {
-        const { scalar } = bindValue(table, expr, text, 'index expressions');
+      indexExpression: (written, table) => {
+        const { expr, scalar } = bindFixed(written, (each) =>
+          bindValue(table, each, text, 'index expressions'),
+        );
         requireImmutable(checkImmutable(scalar, table), 'expression');
         return {
           sql: textInIndex(toStore(expr, table)),
           type: scalar.type,
         };
       },
-      indexCondition: (expr, table) => {
-        requireImmutable(
-          checkImmutable(bindRow(table, expr, text, 'index predicates').scalar, table),
-          'predicate',
+      indexCondition: (written, table) => {
+        const { expr, scalar } = bindFixed(written, (each) =>
+          bindRow(table, each, text, 'index predicates'),
         );
+        requireImmutable(checkImmutable(scalar, table), 'predicate');
         return textInIndex(toStore(expr, table));
       },
       withType,

@@ -25,6 +25,7 @@ export interface SchemaExpressions {
    */
   defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly Embedded[]): string;
   checkSql(expr: Expr, table: TableDescriptor): string;
+  /** Like the next two methods, throws `EvaluationWait` if a new expression has a literal such as `'int4'::regtype`. */
   generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
   /** Binds an index expression. Fails with 42P17 if the expression is not immutable. */
   indexExpression(expr: Expr, table: TableWithConfigurations): IndexExpression;

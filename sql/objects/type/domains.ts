@@ -67,7 +67,7 @@ function* withDefault(
     return { ...domain, defaultSql: undefined, defaultTypes: undefined };
   }
   const defaultTypes = yield* typesNamedIn(editor, expr);
-  const linked = yield* qualifiedDefault(editor, expr);
+  const linked = yield* qualifiedDefault(editor, expr, domain.base);
   const { expressions } = editor.ports;
   const defaultSql = expressions.defaultSql(linked, name, domain.base, defaultTypes);
   return { ...domain, defaultSql, defaultTypes };

@@ -22,7 +22,7 @@ export function* setViewDefault(
     const message = `column "${name}" of relation "${view.name}" does not exist`;
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
   }
-  const linked = expr && (yield* qualifiedDefault(editor, expr));
+  const linked = expr && (yield* qualifiedDefault(editor, expr, column.type));
 
   const changed = {
     ...column,

@@ -26,7 +26,7 @@ export function* setDefault(
   // On a domain column DEFAULT NULL is kept, because it overrides the domain's default.
   const isNone = expr === undefined || (expr.kind === 'null' && column.type.domain === undefined);
   const defaultTypes = isNone ? undefined : yield* typesNamedIn(editor, expr);
-  const linked = isNone ? undefined : yield* qualifiedDefault(editor, expr);
+  const linked = isNone ? undefined : yield* qualifiedDefault(editor, expr, column.type);
   const { expressions } = editor.ports;
   const defaultSql =
     linked === undefined

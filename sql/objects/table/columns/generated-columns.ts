@@ -5,6 +5,7 @@ import { generatedDetail, generatedFrom } from '../../../catalog/tables/generate
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { SqlError, notSupported, syntaxError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { evaluating } from '../../../exec/evaluation-wait.ts';
 import type { AlterTableAction, ColumnDefinition } from '../../../parser/ast/ast-schema.ts';
 import type { ColumnRef, Expr } from '../../../parser/ast/ast.ts';
 import { typesNamedTransitively } from '../../../ddl/named-types.ts';
@@ -29,7 +30,9 @@ export function* checkGenerated(
     defaultTypes: yield* typesNamedTransitively(editor, expr, builder.columns),
   };
   builder.replaceColumn(column);
-  const generatedSql = editor.ports.expressions.generatedSql(expr, builder.finish(), column);
+  const generatedSql = yield* evaluating(() =>
+    editor.ports.expressions.generatedSql(expr, builder.finish(), column),
+  );
   for (const reference of referencesIn(expr)) {
     editor.ports.at(reference.position, () => checkGenerationInput(builder, reference));
   }

@@ -7,6 +7,7 @@ import { collationOf } from '../../../catalog/system/type-facts.ts';
 import { INDEX_COLUMNS_MAX } from '../../../catalog/tables/table-builder.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { evaluating } from '../../../exec/evaluation-wait.ts';
 import type { IndexElement } from '../../../parser/ast/ast-change.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
 import { findCollation } from '../../collation/find-collation.ts';
@@ -69,7 +70,7 @@ function* indexedValue(
   const { expr, configurations } = yield* withConfigurations(editor, must(element.expr));
   const types = yield* typesNamedTransitively(editor, expr, table.columns);
   const naming = { ...withEmbeddedTypes(table, types), configurations };
-  const bound = editor.ports.expressions.indexExpression(expr, naming);
+  const bound = yield* evaluating(() => editor.ports.expressions.indexExpression(expr, naming));
   const expression = { ...bound, configurations, types };
   const { type } = expression;
   // ORDER BY would match this expression and wrongly assume that the index is sorted in the collation's order.
@@ -88,6 +89,7 @@ export function* indexConditionOf(
 ): Steps<Pick<IndexDescriptor, 'where' | 'whereTypes'>> {
   if (expr === undefined) return {};
   const whereTypes = yield* typesNamedTransitively(editor, expr, table.columns);
-  const where = editor.ports.expressions.indexCondition(expr, withEmbeddedTypes(table, whereTypes));
+  const naming = withEmbeddedTypes(table, whereTypes);
+  const where = yield* evaluating(() => editor.ports.expressions.indexCondition(expr, naming));
   return { where, whereTypes };
 }
