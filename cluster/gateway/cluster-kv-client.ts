@@ -51,7 +51,7 @@ import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
-import type { FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';
+import type { FilterBudget, FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';
 import type { KvPeers } from '../../src/base/kv/peer-question.ts';
 import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
 
@@ -162,8 +162,8 @@ export class ClusterKvClient implements KvClient {
     this.#filterDecoder = decoder;
   }
 
-  decodeFilter(bytes: Uint8Array): RowMatcher | undefined {
-    return this.#filterDecoder?.(bytes);
+  decodeFilter(bytes: Uint8Array, budget: FilterBudget): RowMatcher | undefined {
+    return this.#filterDecoder?.(bytes, budget);
   }
 
   /** Runs a row program that another gateway has sent to this node as the leader of its row. */

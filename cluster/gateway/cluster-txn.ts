@@ -596,7 +596,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   /* ---------- savepoints and statement restarts ---------- */
 
   mark(): KvMark {
-    this.#markedReads = this.reads.count;
+    this.#markedReads = this.reads.mark();
     return {
       writeSeq: this.writes.seq,
       readCount: this.reads.count,

@@ -40,8 +40,13 @@ export interface Reservation {
    * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
    */
   readonly hasSnapshot: boolean;
-  /** The read's filter (`ReadFilter`): its identity and its encoding. Rows that it excludes are not reserved. */
-  readonly filter: { readonly id: string; readonly bytes: Uint8Array } | undefined;
+  /**
+   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`, which older releases
+   * ignore, neither are rows that the leader cannot test.
+   */
+  readonly filter:
+    | { readonly id: string; readonly bytes: Uint8Array; readonly isRestricted: boolean }
+    | undefined;
 }
 
 /**

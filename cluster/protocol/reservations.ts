@@ -8,6 +8,7 @@ import type { Reservation } from './requests.ts';
 const MODES: readonly Reservation['mode'][] = ['shared', 'exclusive', 'active'];
 const WHOLE_TABLE = 1;
 const HAS_SNAPSHOT = 2;
+const RESTRICTED = 4;
 
 /** A read waits for this many times `reservation_timeout` behind one holder that makes progress. */
 const WAIT_FACTOR = 10;
@@ -29,7 +30,9 @@ export function writeReservation(out: ByteWriter, reservation: Reservation): voi
   out.u8(MODES.indexOf(reservation.mode));
   out.varint(reservation.timeoutMs);
   out.u8(
-    (reservation.isWholeTable ? WHOLE_TABLE : 0) | (reservation.hasSnapshot ? HAS_SNAPSHOT : 0),
+    (reservation.isWholeTable ? WHOLE_TABLE : 0) |
+      (reservation.hasSnapshot ? HAS_SNAPSHOT : 0) |
+      (reservation.filter?.isRestricted === true ? RESTRICTED : 0),
   );
   if (reservation.filter === undefined) return;
   out.bytes(Buffer.from(reservation.filter.id, 'utf16le'));
@@ -51,6 +54,10 @@ export function readReservation(reader: ByteReader): Reservation | undefined {
     filter:
       reader.remaining === 0
         ? undefined
-        : { id: Buffer.from(reader.bytes()).toString('utf16le'), bytes: reader.bytes() },
+        : {
+            id: Buffer.from(reader.bytes()).toString('utf16le'),
+            bytes: reader.bytes(),
+            isRestricted: (flags & RESTRICTED) !== 0,
+          },
   };
 }

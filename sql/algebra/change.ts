@@ -66,6 +66,8 @@ export interface PolicyCheck {
 export interface ConflictRule {
   /** Ids of the arbiter indexes, whose conflicts trigger the rule. Undefined means all unique indexes. */
   readonly arbiters: ReadonlySet<number> | undefined;
+  /** True for DO NOTHING if the existing row may be hidden from the user, and so must not be locked. */
+  readonly looksFirst?: boolean;
   /**
    * The DO UPDATE action, or undefined for DO NOTHING. Its expressions see the existing row as `InsertChange.columns`
    * and the proposed row as `excluded`.

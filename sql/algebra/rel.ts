@@ -65,6 +65,8 @@ export interface ScanRel {
    * that could leak them is evaluated on them.
    */
   readonly guard?: Scalar | undefined;
+  /** Set if the current user may not read all rows of the table itself, or if policies apply to the scan. */
+  readonly restriction?: RowRestriction | undefined;
   /** The latest known statistics of the table. Set by the optimizer. */
   readonly statistics?: TableStatistics | undefined;
   /**
@@ -79,6 +81,15 @@ export interface ScanRel {
    * are preferred. Set by the optimizer.
    */
   readonly isOfChange?: boolean;
+}
+/** What the planner must know so that a scan does not lock or reserve rows that are hidden from the user. */
+export interface RowRestriction {
+  /** The role whose policies the scan's guard applies, if there are any. */
+  readonly policyRole: number | undefined;
+  /** True if a view reads the table. Any condition of the query may then be one that hides rows. */
+  readonly isInView: boolean;
+  /** True if a part of the guard has moved to a filter above the scan. */
+  readonly isGuardPartial?: boolean;
 }
 /** A list of rows of expressions. SELECT without FROM reads one row with no columns. */
 export interface ValuesRel {

@@ -26,6 +26,7 @@ import {
   hasSideEffects,
   isVolatile,
   isVolatileRel,
+  mayBeObserved,
   mayWait,
   routinesCalledBy,
   scalarsOf,
@@ -336,11 +337,12 @@ export class PlanBuilder {
       const isCovered = scan.table === rel.table || isPartitioned(rel.table);
       const site = isCovered ? advisor : new IndexAdvisor(scan, conditions);
       site.tables++;
-      const node = buildScan(scan, conditions, wanted, { makeEnv, watched, site });
+      const isMeasured = this.#parts.instruments !== undefined;
+      const node = buildScan(scan, conditions, wanted, { makeEnv, watched, site, isMeasured });
       this.found.scans.push(node);
       return node;
     };
-    const isPure = ![...guard, ...conjuncts].some(isVolatile);
+    const isPure = ![...guard, ...conjuncts].some(mayBeObserved);
     const wanted = { columns, limit, order, goal, lock, cutoff: isPure ? needs.cutoff : undefined };
     const node =
       rel.tree === undefined
@@ -741,9 +743,10 @@ export class PlanBuilder {
     const isKnown = ({ path }: ScanNode): boolean => {
       // A lookup of several keys under a LIMIT could lock more rows than the statement returns.
       const isOne = path.equal.every(isSingle);
-      // The keys must imply the row security guard. Otherwise a user could block other transactions by locking rows
-      // that the user cannot see.
-      const isThere = conjunctsOf(scan.guard).every((c) => isOneTime(c) || path.covered.has(c));
+      // The keys must imply the conditions that hide rows. Otherwise a user could block other transactions by locking
+      // rows that the user cannot see.
+      const hiding = [...conjunctsOf(scan.guard), ...(scan.restriction?.isInView ? conjuncts : [])];
+      const isThere = hiding.every((c) => isOneTime(c) || path.covered.has(c));
       return path.isPoint && path.isPrimary && isThere && (isOne || needs.limitOf === undefined);
     };
     if (this.found.scans.slice(scan.tree === undefined ? -1 : kept).every(isKnown)) return node;

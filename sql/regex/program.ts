@@ -2,6 +2,7 @@
  * Compiles a regular expression into the instructions of an NFA (Thompson's construction), which reads either forward
  * or backward.
  */
+import { spend } from '../../src/base/work-budget.ts';
 import type { Alphabet } from './char-set.ts';
 import type { Boundaries } from './boundaries.ts';
 import { RegexError } from './regex-error.ts';
@@ -44,6 +45,7 @@ export function compileProgram(
   const code: Instruction[] = [{ op: 'done' }];
   const emit = (instruction: Instruction): number => {
     if (code.length >= INSTRUCTIONS_MAX) throw new RegexError('regular expression is too complex');
+    spend(2);
     return code.push(instruction) - 1;
   };
   /**

@@ -36,6 +36,7 @@ const NARROWED = [
   "SELECT lang FROM body WHERE page IN (SELECT id FROM page WHERE slug = 'p1')",
   "SELECT id FROM page p WHERE id = 1 AND NOT EXISTS (SELECT FROM body WHERE page = p.id AND lang <> 'en')",
   'SELECT n FROM page p JOIN (SELECT page, count(*) AS n FROM body GROUP BY page) b ON b.page = p.id WHERE p.id = 1',
+  'SELECT lang FROM (SELECT * FROM page WHERE id < 9 ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED) p LEFT JOIN body b ON (b.page, b.slug) = (p.id, p.slug)',
   'SELECT lang FROM body JOIN (VALUES (1), (2)) v (id) ON page = v.id',
 ];
 const WIDE = [

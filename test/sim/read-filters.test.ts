@@ -98,6 +98,100 @@ describe('read filters', () => {
     }),
   );
 
+  it('give up on costly rows before they do the work, and keep deciding for cheap ones', () =>
+    onCluster(async (setting) => {
+      const [reader, writer] = [await setting.connect(1), await setting.connect(2)];
+      await reader.run('CREATE TABLE t (n int, s text); CREATE TABLE log (n int)');
+      await reader.run('SET transaction_replay = off; SET read_reservations = off');
+      // No row satisfies a condition, so only the budget can cause a conflict.
+      const cases = [
+        ['(n::text || s)::numeric / 7 < 0', "'e20'", "'e40000'"],
+        ['(n::text || s)::numeric * (n::text || s)::numeric < 0', "'e20'", "'e200'"],
+        ['greatest((n::text || s)::numeric, 1) < 0', "'e-20'", "'e-16000'"],
+        ["('[' || n::text || s || ']')::jsonb ->> 0 = ''", "'e20'", "'e131000'"],
+        ["s || 'x' LIKE '%' || s || '_y'", "'a'", "repeat('a', 20000)"],
+        ["strpos(s, s || 'b') > 0", "'a'", "repeat('a', 20000)"],
+        [
+          "s ~ '^(a*)(a*)(a*)b\\3\\2\\1$'",
+          "'aba' || 'a'",
+          "repeat('a', 100) || 'b' || repeat('a', 99)",
+        ],
+        [`length(${Array(40).fill('s').join(' || ')}) < 0`, "'a'", "repeat('a', 50000)"],
+      ] as const;
+      for (const [condition, cheap, costly] of cases) {
+        const ends: string[] = [];
+        for (const value of [cheap, costly]) {
+          const query = `SELECT n FROM t WHERE ${condition}`;
+          expect(await reader.run(`BEGIN; INSERT INTO log VALUES (1); ${query}`)).toMatch(
+            /SELECT 0$/,
+          );
+          await writer.run(`INSERT INTO t SELECT g, ${value} FROM generate_series(1, 20) g`);
+          ends.push(await reader.run('COMMIT'));
+          await writer.run('DELETE FROM t');
+        }
+        expect.soft(ends, condition).toEqual(['COMMIT', '40001']);
+      }
+    }));
+
+  it('share one budget among all filters of a validation', () =>
+    onCluster(async (setting) => {
+      const [reader, writer] = [await setting.connect(1), await setting.connect(2)];
+      await reader.run('CREATE TABLE t (s text); CREATE TABLE log (n int)');
+      await reader.run('SET transaction_replay = off; SET read_reservations = off');
+      const ends: string[] = [];
+      for (const count of [2, 40]) {
+        await reader.run('BEGIN; INSERT INTO log VALUES (1)');
+        for (let i = 0; i < count; i++) await reader.run(`SELECT FROM t WHERE lower(s) = '${i}'`);
+        await writer.run("INSERT INTO t VALUES (repeat('a', 50000))");
+        ends.push(await reader.run('COMMIT'));
+      }
+      expect(ends).toEqual(['COMMIT', '40001']);
+    }));
+
+  it('keep the rejected rows that a client can observe', () =>
+    onCluster(async (setting) => {
+      const [reader, writer] = [await setting.connect(1), await setting.connect(2)];
+      await reader.run(`CREATE TABLE t (id int PRIMARY KEY, a int); CREATE TABLE log (n int); CREATE SEQUENCE s;
+        INSERT INTO t VALUES (1, 1), (2, 2);
+        CREATE FUNCTION noisy(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+          AS $$ BEGIN PERFORM nextval('s'); RETURN n; END $$`);
+      await reader.run('SET transaction_replay = off; SET read_reservations = off');
+      const callsIn = async (query: string): Promise<number> => {
+        const said = await reader.run(`SELECT nextval('s'); ${query}; SELECT nextval('s')`);
+        const numbers = said.split('; ').map((each) => Number(each.split(' ')[2]));
+        return must(numbers.at(-1)) - must(numbers[0]);
+      };
+      const endOf = async (query: string): Promise<string> => {
+        await reader.run('BEGIN; INSERT INTO log VALUES (1)');
+        const calls = await callsIn(query);
+        await writer.run('INSERT INTO t VALUES (9, 9)');
+        const end = await reader.run('COMMIT');
+        if (end === 'COMMIT') expect.soft(await callsIn(query), query).toBe(calls);
+        await writer.run('DELETE FROM t WHERE id = 9');
+        return end;
+      };
+      for (const query of [
+        'EXPLAIN ANALYZE SELECT id FROM t WHERE a = 1',
+        "SELECT id FROM t WHERE nextval('s') > 0 AND a = 1",
+        "SELECT id FROM t WHERE set_config('x.y', a::text, true) <> '' AND a = 1",
+        'SELECT id FROM t WHERE noisy(a) > 0 ORDER BY a LIMIT 1',
+        'SELECT noisy(id) FROM t ORDER BY a, 1 LIMIT 1',
+        'SELECT id FROM t ORDER BY a, noisy(id) LIMIT 1',
+        'SELECT id FROM t JOIN (VALUES (1)) v (a) ON t.a = v.a OR noisy(id) < 0',
+        'DO $$ BEGIN PERFORM FROM t WHERE div(1, a - 2) < 0 AND a = 1; EXCEPTION WHEN division_by_zero THEN END $$',
+      ]) {
+        expect.soft(await endOf(query), query).toBe('40001');
+      }
+      // These routines never see the new row.
+      for (const query of [
+        'SELECT id FROM t WHERE noisy(a) > 0 AND a = 1',
+        'SELECT noisy(id) FROM t ORDER BY a LIMIT 1',
+        'SELECT id FROM t JOIN (VALUES (1)) v (a) USING (a) WHERE noisy(id) > 0',
+      ]) {
+        expect.soft(await endOf(query), query).toBe('COMMIT');
+      }
+    }));
+
   it.each([
     ['one range', 'SELECT 1'],
     ['two ranges', 'ALTER TABLE customer SPLIT AT VALUES (20)'],

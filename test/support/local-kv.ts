@@ -50,7 +50,7 @@ import { LocalTxn } from './local-kv-txn.ts';
 import type { LocalStore } from './local-kv-txn.ts';
 import { localCluster } from './local-cluster.ts';
 import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/base/kv/read-filter.ts';
-import { isUnaffected } from '../../src/base/kv/read-filter.ts';
+import { FILTER_STEPS_MAX, isUnaffected } from '../../src/base/kv/read-filter.ts';
 import { NO_PEERS } from './no-peers.ts';
 import { RELEASE_VERSION } from '../../src/base/version.ts';
 
@@ -377,7 +377,7 @@ export class LocalKv implements KvClient, LocalStore {
       if (key >= read.end) break;
       if (newer(key).length === 0) continue;
       const bytes = read.filter?.encode();
-      const matcher = bytes && this.#decodeFilter?.(bytes);
+      const matcher = bytes && this.#decodeFilter?.(bytes, { stepsLeft: FILTER_STEPS_MAX });
       if (!matcher || !isUnaffected(matcher, key as Key, versionsOf, indexedRows))
         return key as Key;
     }

@@ -60,9 +60,17 @@ export class ReadSet {
   #count = 0;
   #mergedAt = 0;
   readonly #tables: number[] = [];
+  /** The last read before the latest mark. It must not grow, or later reads would count as older than the mark. */
+  #marked: Read | undefined;
 
   /** The number of recorded reads, which serves as a mark for `dropSince`. */
   get count(): number {
+    return this.#count;
+  }
+
+  /** Returns `count`, and keeps later reads apart from the earlier ones. */
+  mark(): number {
+    this.#marked = this.#spans.at(-1);
     return this.#count;
   }
 
@@ -142,7 +150,8 @@ export class ReadSet {
     const last = this.#spans.at(-1);
     // A scan's next batch starts where the previous one ended, so extend that span.
     const { statement } = this;
-    const isNext = last?.end === span.start && last.statement === statement;
+    const isNext =
+      last?.end === span.start && last.statement === statement && last !== this.#marked;
     if (isNext && last.filter === filter && isRange(last)) {
       this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end, statement, filter };
       return;

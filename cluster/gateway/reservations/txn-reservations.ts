@@ -357,7 +357,11 @@ function wantedBy(read: TrackedRead, filter: ReadFilter | undefined): Wanted | u
   if (advice === undefined) return undefined;
   const rows = advice.isWholeTable ? undefined : filter?.forReservation();
   const isSmall = rows !== undefined && rows.bytes.length + rows.id.length <= FILTER_BYTES_MAX;
-  return { read, advice, filter: isSmall ? rows : undefined };
+  const { policyRole } = advice;
+  if (policyRole !== undefined && (!isSmall || rows.policy?.role !== policyRole)) return undefined;
+  if (!isSmall) return { read, advice, filter: undefined };
+  const isRestricted = policyRole !== undefined && rows.policy?.isImpliedByKeys !== true;
+  return { read, advice, filter: { id: rows.id, bytes: rows.bytes, isRestricted } };
 }
 
 function spansOf(request: SnapshotRead): readonly Span[] {

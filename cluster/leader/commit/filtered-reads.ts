@@ -15,7 +15,7 @@ import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_MAX } from '../../../src/base/timestamp.ts';
 import { ROW_END } from '../../../src/base/kv/keyspace.ts';
 import type { FilteredRead, RowMatcher } from '../../../src/base/kv/read-filter.ts';
-import { attempt, isUnaffected } from '../../../src/base/kv/read-filter.ts';
+import { FILTER_STEPS_MAX, attempt, isUnaffected } from '../../../src/base/kv/read-filter.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { PendingWrites } from './pending-writes.ts';
@@ -59,6 +59,7 @@ class FilterCheck {
   readonly #fromTs: Timestamp;
   readonly #indexedRows: Set<Key> | undefined;
   readonly #matchers = new Map<FilteredRead['filter'], RowMatcher | undefined>();
+  readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
   #versionsLeft = FILTERED_VERSIONS_MAX;
   #bytesLeft = FILTERED_BYTES_MAX;
 
@@ -101,7 +102,10 @@ class FilterCheck {
     if (!matchers.has(filter)) {
       const bytes = filter?.encode();
       this.#charge(bytes);
-      matchers.set(filter, bytes && attempt(() => this.#replica.host.decodeFilter(bytes)));
+      matchers.set(
+        filter,
+        bytes && attempt(() => this.#replica.host.decodeFilter(bytes, this.#budget)),
+      );
     }
     return matchers.get(filter);
   }

@@ -23,6 +23,9 @@ import { moved } from '../replies.ts';
 import type { Claim, ClaimFilter, ClaimedKeys } from './reservation-claims.ts';
 import { claimedKeys, hasKey } from './reservation-claims.ts';
 
+/** The work of one claim's filter in its whole life, because waiters test the same rows again and again. */
+const CLAIM_STEPS_MAX = 200_000;
+
 type Read = GetRequest | ScanRequest;
 
 export async function reserveAndRead(
@@ -82,13 +85,14 @@ function keysOf(
   return { span, keys: undefined, filter: undefined };
 }
 
-/** A filter that cannot be decoded or fails matches every row. */
 function claimFilterOf(
   { host }: Replica,
-  { id, bytes }: NonNullable<Reservation['filter']>,
+  { id, bytes, isRestricted }: NonNullable<Reservation['filter']>,
 ): ClaimFilter {
-  const decoded = lazy(() => ({ matcher: attempt(() => host.decodeFilter(bytes)) }));
-  const matches: ClaimFilter['matches'] = (key, written) => {
+  const own = { stepsLeft: CLAIM_STEPS_MAX };
+  const decoded = lazy(() => ({ matcher: attempt(() => host.decodeFilter(bytes, own)) }));
+  const inDoubt = !isRestricted;
+  const test = (key: Key, written: ClaimedKeys['keys']): boolean | undefined => {
     const valuesOf = (each: Key): Uint8Array[] => {
       return [host.mvcc.newest(each)?.value, written?.get(each)].filter(
         (value) => value !== undefined,
@@ -97,17 +101,23 @@ function claimFilterOf(
     const values = valuesOf(key);
     if (values.length === 0) return undefined;
     const { matcher } = decoded();
-    if (matcher === undefined) return true;
+    if (matcher === undefined) return inDoubt;
     // An entry of a secondary index is judged by its row. That row is unknown if it lies in another range.
     const passes = (value: Uint8Array): boolean => {
       const rowKey = matcher.rowKeyOf(key, value);
-      if (rowKey === key) return matcher.matches(key, value);
-      const rows = valuesOf(rowKey);
-      return rows.length === 0 || rows.some((row) => matcher.matches(rowKey, row));
+      const rows = rowKey === key ? [value] : valuesOf(rowKey);
+      if (rows.length === 0) return inDoubt;
+      return rows.some((row) => matcher.matches(rowKey, row) ?? inDoubt);
     };
-    return attempt(() => values.some(passes)) ?? true;
+    return attempt(() => values.some(passes)) ?? inDoubt;
   };
-  return { id, matches };
+  const matches: ClaimFilter['matches'] = (key, written, budget) => {
+    const before = own.stepsLeft;
+    const isMatch = test(key, written);
+    budget.stepsLeft -= 1 + Math.min(before - own.stepsLeft, CLAIM_STEPS_MAX);
+    return isMatch;
+  };
+  return { id, isRestricted, matches };
 }
 
 /**

@@ -2,19 +2,25 @@
 import type { TxnId } from '../../../src/base/ids.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter, spanContains, spansOverlap } from '../../../src/base/span.ts';
+import type { FilterBudget } from '../../../src/base/kv/read-filter.ts';
 import type { ReservationMode } from '../../../src/base/kv/read-advisor.ts';
 
-/** Two claims that share more keys than this conflict whatever their filters say. */
+/** Two claims that share more keys than this conflict whatever their filters say, unless one is restricted. */
 const FILTERED_KEYS_MAX = 256;
 
 /** The filter of a reserved read. Reads with the same condition and parameters have the same `id`. */
 export interface ClaimFilter {
   readonly id: string;
   /**
-   * Returns whether the key's row passes the filter, now or after the writes in `written`. Returns undefined if it has
-   * no row in either state.
+   * True if the filter contains a row security policy. The claim then covers only the rows that are known to pass it.
+   * Any other claim also covers those that could not be tested.
    */
-  matches(key: Key, written: ClaimedKeys['keys']): boolean | undefined;
+  readonly isRestricted: boolean;
+  /**
+   * Returns whether the key's row passes the filter, now or after the writes in `written`. Returns undefined if it has
+   * no row in either state. The work is charged to `budget`.
+   */
+  matches(key: Key, written: ClaimedKeys['keys'], budget: FilterBudget): boolean | undefined;
 }
 
 /** The keys that a claim covers. */
@@ -55,22 +61,23 @@ export function mayConflict(one: Claim, other: Claim): boolean {
   return one.txnId !== other.txnId && spansOverlap(one.span, other.span);
 }
 
-export function claimsConflict(one: Claim, other: Claim): boolean {
+export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): boolean {
   if (!mayConflict(one, other)) return false;
   const isSmaller = (one.keys?.size ?? Infinity) <= (other.keys?.size ?? Infinity);
   const [smaller, larger] = isSmaller ? [one, other] : [other, one];
   const { keys } = smaller;
+  const isRestricted = one.filter?.isRestricted === true || other.filter?.isRestricted === true;
   if (keys === undefined) {
-    return (
-      one.filter === undefined || other.filter === undefined || one.filter.id === other.filter.id
-    );
+    if (one.filter === undefined || other.filter === undefined) return !isRestricted;
+    return one.filter.id === other.filter.id;
   }
   const written = [one, other].find(({ mode }) => mode === 'write')?.keys;
   let tested = 0;
   for (const key of keys.keys()) {
     if (!hasKey(larger, key)) continue;
-    if (++tested > FILTERED_KEYS_MAX) return true;
-    if (passesFilter(one, key, written) && passesFilter(other, key, written)) return true;
+    if (++tested > FILTERED_KEYS_MAX) return !isRestricted;
+    if (passesFilter(one, key, budget, written) && passesFilter(other, key, budget, written))
+      return true;
   }
   return false;
 }
@@ -79,11 +86,17 @@ export function hasKey({ span, keys }: ClaimedKeys, key: Key): boolean {
   return keys === undefined ? spanContains(span, key) : keys.has(key);
 }
 
-/** A key that was read by name and has no row is reserved whatever the filter is, so that its readers queue. */
+/**
+ * A key that was read by name and has no row is reserved, so that its readers queue, unless its future row may be hidden.
+ * Without a budget no row passes, so that one transaction's costly filter cannot widen the claims of others.
+ */
 export function passesFilter(
   { keys, filter }: ClaimedKeys,
   key: Key,
+  budget: FilterBudget,
   written?: ClaimedKeys['keys'],
 ): boolean {
-  return filter === undefined || (filter.matches(key, written) ?? keys !== undefined);
+  if (filter === undefined) return true;
+  if (budget.stepsLeft <= 0) return false;
+  return filter.matches(key, written, budget) ?? (keys !== undefined && !filter.isRestricted);
 }

@@ -19,6 +19,7 @@ import type { TxnId } from '../../../src/base/ids.ts';
 import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Span } from '../../../src/base/span.ts';
 import type { Env, Timer } from '../../../src/base/env/env.ts';
+import { FILTER_STEPS_MAX } from '../../../src/base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/requests.ts';
 import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
@@ -66,6 +67,8 @@ export class ReservationTable {
   #queue: Waiter[] = [];
   /** The monotonic time of the last progress of each transaction that has a claim or has blocked one. */
   readonly #activeMs = new Map<TxnId, number>();
+  /** The work that is left for filters. It is renewed for each new claim and each check of the queue. */
+  readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
   #timer: Timer | undefined;
 
   constructor(env: ReservationEnv, locks: LockTable) {
@@ -86,6 +89,7 @@ export class ReservationTable {
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
+    this.#budget.stepsLeft = FILTER_STEPS_MAX;
     const waiter: Waiter = {
       claim,
       sinceMs,
@@ -191,6 +195,7 @@ export class ReservationTable {
   recheck(): void {
     if (this.#queue.length === 0) return;
     const now = this.#env.clock.monotonicMs();
+    this.#budget.stepsLeft = FILTER_STEPS_MAX;
     const isUrgent = (waiter: Waiter): boolean => isUrgentAt(waiter, now);
     if (this.#queue.some(isUrgent)) {
       this.#queue = [...this.#queue.filter(isUrgent), ...this.#queue.filter((w) => !isUrgent(w))];
@@ -218,7 +223,7 @@ export class ReservationTable {
         if (!isLate && now - waiter.advancedMs < claim.waitMaxMs) continue;
         this.#env.counters.reservationTimeouts++;
         // The write invalidates what the holders have read, so later writers need not wait for them.
-        if (claim.mode === 'write') this.#drop((held) => claimsConflict(claim, held));
+        if (claim.mode === 'write') this.#drop((held) => claimsConflict(claim, held, this.#budget));
       }
       this.#queue.splice(this.#queue.indexOf(waiter), 1);
       this.#grant(claim, now);
@@ -262,7 +267,7 @@ export class ReservationTable {
         rivals.delete(held);
         continue;
       }
-      if (!claimsConflict(claim, held) || passed.includes(held.txnId)) continue;
+      if (!claimsConflict(claim, held, this.#budget) || passed.includes(held.txnId)) continue;
       const idleMs = now - (this.#activeMs.get(held.txnId) ?? now);
       if (idleMs < Math.min(claim.idleMaxMs, held.idleMaxMs)) holders.push(held.txnId);
       else {
@@ -279,7 +284,7 @@ export class ReservationTable {
     if (claim.mode === 'write') return [];
     const writers = this.#locks.writersOf(
       claim.keys?.keys(),
-      (key) => hasKey(claim, key) && passesFilter(claim, key),
+      (key) => hasKey(claim, key) && passesFilter(claim, key, this.#budget),
     );
     return writers.filter((txnId) => {
       if (txnId === claim.txnId || passed.includes(txnId)) return false;
@@ -294,7 +299,11 @@ export class ReservationTable {
     const { claim, passed } = waiter;
     for (const earlier of this.#queue) {
       if (earlier === waiter) break;
-      if (!claimsConflict(claim, earlier.claim) || passed.includes(earlier.claim.txnId)) continue;
+      if (
+        !claimsConflict(claim, earlier.claim, this.#budget) ||
+        passed.includes(earlier.claim.txnId)
+      )
+        continue;
       const isAwaited =
         this.#activeMs.has(claim.txnId) &&
         this.#queue.some(({ holders }) => holders.includes(claim.txnId));
@@ -339,7 +348,7 @@ export class ReservationTable {
     if (waiter.behind === txnId) return;
     reached('reservation: a cycle dropped it');
     this.#env.counters.reservationCycles++;
-    this.#drop((held) => held.txnId === txnId && claimsConflict(waiter.claim, held));
+    this.#drop((held) => held.txnId === txnId && claimsConflict(waiter.claim, held, this.#budget));
   }
 }
 

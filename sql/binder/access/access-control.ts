@@ -173,7 +173,9 @@ class AccessControl {
     this.#guards.set(access, policy);
     const replace = (part: Scalar): Scalar | undefined =>
       part === NOT_YET_CHECKED ? policy : undefined;
-    return { ...scan, guard: rewriteScalar(must(scan.guard), replace) };
+    const guard = rewriteScalar(must(scan.guard), replace);
+    if (this.#commands.has(access) || this.#isRead(access)) return { ...scan, guard };
+    return { ...scan, guard, restriction: { ...must(scan.restriction), policyRole: undefined } };
   }
 
   #guardOf(access: RelationAccess, policies: TablePolicies): Scalar {

@@ -335,7 +335,10 @@ function bindConflict(
 ): ConflictRule {
   const clause = withTableNames(ctx, target, must(onConflict));
   const findArbiters = arbitersOf(ctx, target, clause);
-  if (clause.action === 'nothing') return { arbiters: findArbiters(), update: undefined };
+  if (clause.action === 'nothing') {
+    const looksFirst = target.scan.restriction !== undefined;
+    return { arbiters: findArbiters(), looksFirst, update: undefined };
+  }
   if (clause.target === undefined) {
     throw ctx.error(
       SQLSTATE.SYNTAX_ERROR,

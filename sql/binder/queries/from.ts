@@ -31,6 +31,7 @@ import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { bindFunctions } from './from-functions.ts';
 import { and } from '../expressions/predicates.ts';
 import { bindPolicyProbe } from '../access/policy-probe.ts';
+import { rowAccessOf } from '../../catalog/roles/row-access.ts';
 import { NOT_YET_CHECKED, policiesOn } from '../access/row-security.ts';
 import type { ScopeColumn, ScopeTable } from '../scope.ts';
 import { Scope } from '../scope.ts';
@@ -353,7 +354,10 @@ function scanOf(
   const scan = only ? own : withTree(ctx, own);
   access.scan = scan;
   access.policies = policiesOn(ctx, scan);
-  return access.policies === undefined ? scan : { ...scan, guard: NOT_YET_CHECKED };
+  const policyRole = access.policies && ctx.privileges?.oid;
+  if (policyRole === undefined && rowAccessOf(table, ctx.caller) === 'all') return scan;
+  const restriction = { policyRole, isInView: access.through !== undefined };
+  return { ...scan, restriction, guard: access.policies && NOT_YET_CHECKED };
 }
 
 /** Returns the visible columns of a scanned table. */

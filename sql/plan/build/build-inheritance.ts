@@ -80,7 +80,14 @@ export function buildInheritanceScan(
   for (const { expr } of needs.order?.keys ?? []) columnsIn(expr, wanted);
   const node = nodeOf(must(scan.tree), {
     ...builder,
-    root: { ...scan, guard: guard.no.length === 0 ? undefined : and(guard.no) },
+    root: {
+      ...scan,
+      guard: guard.no.length === 0 ? undefined : and(guard.no),
+      restriction: scan.restriction && {
+        ...scan.restriction,
+        isGuardPartial: guard.yes.length > 0,
+      },
+    },
     conjuncts: rest.no,
     needs: {
       ...needs,
@@ -139,6 +146,7 @@ function scanOf({ table, ordinals }: Member, { root, newId }: TreeScanContext): 
     }),
     keyColumn: root.keyColumn,
     guard: root.guard,
+    restriction: root.restriction,
     statistics: root.statisticsBelow?.(table),
   };
 }

@@ -90,6 +90,8 @@ interface ScanBuilder {
   /** Wraps a node with instrumentation for EXPLAIN ANALYZE, if that is enabled. */
   readonly watched: (node: PlanNode) => PlanNode;
   readonly site: ScanSite;
+  /** True for EXPLAIN ANALYZE. Its row counts depend on every row that is read, so the scan has no read filter. */
+  readonly isMeasured: boolean;
 }
 
 /** A latest read cannot stop early, so it serves a scan that may do so only up to this many expected rows. */
@@ -101,7 +103,7 @@ export function buildScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   needsAbove: ScanNeeds,
-  { makeEnv, watched, site }: ScanBuilder,
+  { makeEnv, watched, site, isMeasured }: ScanBuilder,
 ): ScanNode {
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
   const needs = withKeyIfTested(scan, all, needsAbove);
@@ -130,6 +132,7 @@ export function buildScan(
       env,
       ordinals,
       site,
+      isMeasured,
     });
   const compiled = compileWith(path);
   const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
@@ -285,7 +288,12 @@ function compileScan(
   path: AccessPath,
   conjuncts: readonly Scalar[],
   needs: ScanNeeds,
-  { env, ordinals, site }: { env: RowEnv; ordinals: readonly number[]; site: ScanSite },
+  {
+    env,
+    ordinals,
+    site,
+    isMeasured,
+  }: { env: RowEnv; ordinals: readonly number[] } & Pick<ScanBuilder, 'site' | 'isMeasured'>,
 ): CompiledScan {
   const isLeft = (conjunct: Scalar): boolean => !path.covered.has(conjunct);
   const guard = split(conjunctsOf(scan.guard).filter(isLeft), mayWait);
@@ -315,12 +323,13 @@ function compileScan(
     ordinals,
     env,
     guard: [...guard.no, ...guard.yes],
+    restriction: scan.restriction,
     conditions: own,
     cutoff,
   };
   return {
     site,
-    filters: isStored ? planScanFilters(filtered) : NO_FILTERS,
+    filters: isStored && !isMeasured ? planScanFilters(filtered) : NO_FILTERS,
     access: compileCountedAccess(scan.table, path, env, isForOrder),
     predicate,
     inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
@@ -465,7 +474,7 @@ function* lookUpPoints(
   const [first] = frames;
   if (first === undefined) return [];
   const source = sourceOf({ spec, time }, first);
-  const fetched = yield* fetchPoints(spec, source, keys, filters.ofColumns());
+  const fetched = yield* fetchPoints(spec, source, keys, filters.ofColumns(first));
   const { tally } = first.execution;
   if (tally !== undefined) for (const rows of fetched) tally.rows += rows.length;
   return fetched.map((rows, i) => {

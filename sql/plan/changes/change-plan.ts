@@ -270,7 +270,8 @@ function planRowUpsert(
   const { arbiters, update } = onConflict;
   const isByKey = arbiters === undefined || arbiters.has(table.primary.id);
   const hasOthers = table.indexes.some((index) => index.isUnique);
-  if (!table.hasPrimaryKey || !isByKey || hasOthers) return undefined;
+  if (!table.hasPrimaryKey || !isByKey || hasOthers || onConflict.looksFirst === true)
+    return undefined;
   if (update !== undefined) {
     const scalars = update.set.map(({ expr }) => expr);
     if (update.where !== undefined) scalars.push(update.where);
@@ -282,9 +283,9 @@ function planRowUpsert(
 function compileConflict(
   builder: PlanBuilder,
   change: InsertChange,
-  { arbiters, update }: ConflictRule,
+  { arbiters, update, looksFirst = false }: ConflictRule,
 ): ConflictWork {
-  if (update === undefined) return { arbiters, update: undefined };
+  if (update === undefined) return { arbiters, looksFirst, update: undefined };
   const columns = [...change.columns, ...update.excluded].map((column) => column.id);
   if (update.revision !== undefined) columns.push(update.revision.id);
   const env = builder.env(columns);
@@ -293,6 +294,7 @@ function compileConflict(
     compilePolicies(update.policyChecks.filter(isMeant), rowEnv, rowShapesOf(change).update);
   return {
     arbiters,
+    looksFirst,
     update: {
       readsRevision: update.revision !== undefined,
       set: compileSet(update.set, env),

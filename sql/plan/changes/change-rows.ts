@@ -94,6 +94,8 @@ export interface InsertWork {
 
 export interface ConflictWork {
   readonly arbiters: ReadonlySet<number> | undefined;
+  /** True for DO NOTHING if the user may not read all rows. The keys are then locked only if they seem to be free. */
+  readonly looksFirst: boolean;
   /**
    * The DO UPDATE action, or undefined for DO NOTHING. Its expressions see the existing row followed by the proposed
    * row.
@@ -258,6 +260,12 @@ class Inserter {
   *#insertOr(row: Row, conflict: ConflictWork): Steps<void> {
     const writer = this.#writer;
     yield* evaluating(() => writer.checkRow(row));
+    // DO NOTHING must not leave a lock on a row that is hidden from the user.
+    if (
+      conflict.looksFirst &&
+      (yield* writer.conflictOf(row, conflict.arbiters, false)) !== undefined
+    )
+      return;
     const found = yield* writer.conflictOf(row, conflict.arbiters, true);
     if (found === undefined) {
       yield* wait(writer.insertChecked(row));

@@ -9,7 +9,7 @@ import type { Cutoff, Frame } from '../frame.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { attempt } from '../../../src/base/kv/read-filter.ts';
 import type { ProjectItem, SortKeyRel } from '../../algebra/rel.ts';
-import { isVolatile, mayWait } from '../../algebra/walk.ts';
+import { mayBeObserved, mayWait } from '../../algebra/walk.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import type { Batch, Operator } from '../../exec/operator.ts';
@@ -25,7 +25,7 @@ export interface CutoffRequest {
 }
 
 export function requestCutoff(keys: readonly SortKeyRel[]): CutoffRequest | undefined {
-  if (keys.some(({ expr }) => isVolatile(expr))) return undefined;
+  if (keys.some(({ expr }) => mayBeObserved(expr))) return undefined;
   const isPlain = ({ expr }: SortKeyRel): boolean =>
     !mayWait(expr) && !mayOffload([expr]) && expr.type.collation === undefined;
   return withKeys(
@@ -39,7 +39,7 @@ export function cutoffBelow(
   items: readonly ProjectItem[],
   request: CutoffRequest | undefined,
 ): CutoffRequest | undefined {
-  if (request === undefined || items.some(({ expr }) => isVolatile(expr))) return undefined;
+  if (request === undefined || items.some(({ expr }) => mayBeObserved(expr))) return undefined;
   const keys = request.keys.map((key) => {
     const { expr } = key;
     const item = items.find(({ column }) => expr.kind === 'column' && column.id === expr.id);

@@ -9,11 +9,12 @@
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
 import type { Key } from '../../../src/base/span.ts';
-import { lastSpentSteps, withinBudget } from '../../../src/base/work-budget.ts';
+import { lastSpentSteps, spend, withinBudget } from '../../../src/base/work-budget.ts';
 import { ROW_END } from '../../../src/base/kv/keyspace.ts';
-import type { FilterDecoder, RowMatcher } from '../../../src/base/kv/read-filter.ts';
+import type { FilterBudget, FilterDecoder, RowMatcher } from '../../../src/base/kv/read-filter.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
+import { termCount } from '../../algebra/walk.ts';
 import { RowEnv } from '../../compile/row-env.ts';
 import { frameOf } from '../../compile/frame.ts';
 import { internalError } from '../../errors/sql-error.ts';
@@ -28,19 +29,17 @@ import { sortOrderFor } from '../../types/compare.ts';
 import { datumBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { FRAGMENT_FORMAT, jsonReplacer, jsonReviver } from '../fragments/fragment-codec.ts';
+import { FRAGMENT_FORMAT, jsonReplacer } from '../fragments/fragment-codec.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
+import { COPIED_BYTES_PER_STEP, checkedBytes, compared, meteredReviver } from './filter-work.ts';
 
 const FORMAT = 1;
 const READ_FILTER_BYTES_MAX = 16 << 10;
 const CACHED_SHAPES_MAX = 256;
-/**
- * The work that one filter may do in one validation. Testing a row costs the filter's size times the size of the
- * tested values, both in bytes.
- */
-const WORK_MAX = 1 << 28;
-/** The steps that one filter may spend in one validation on patterns and containment (work-budget.ts). */
-const STEPS_MAX = 100_000;
+/** The steps (work-budget.ts) that testing one row may take. */
+const ROW_STEPS_MAX = 60_000;
+/** The bytes of a filter that cost one step to decode. They are charged even if the shape is cached. */
+const DECODED_BYTES_PER_STEP = 2;
 
 /** The part of a filter that is the same for every execution of a scan. Column ids in expressions are slots. */
 export interface FilterShape {
@@ -81,7 +80,7 @@ export function encodeFilter(shape: string, parameters: Row, cutoff: Row): Buffe
   return out.length > READ_FILTER_BYTES_MAX ? undefined : out.copy();
 }
 
-type Instantiate = (parameters: Row, cutoff: Row, filterBytes: number) => RowMatcher;
+type Instantiate = (parameters: Row, cutoff: Row, budget: FilterBudget) => RowMatcher;
 
 /**
  * Returns a decoder with its own cache of compiled shapes. `ctx` must throw on any use of a setting, because the
@@ -89,17 +88,19 @@ type Instantiate = (parameters: Row, cutoff: Row, filterBytes: number) => RowMat
  */
 export function filterDecoder(ctx: EvalContext): FilterDecoder {
   const compiled = new Map<string, Instantiate>();
-  return (bytes) => {
+  return (bytes, budget) => {
+    budget.stepsLeft -= bytes.length / DECODED_BYTES_PER_STEP;
+    if (budget.stepsLeft <= 0) return undefined;
     const reader = new ByteReader(bytes);
     if (reader.u8() !== FORMAT || reader.u8() !== FRAGMENT_FORMAT) return undefined;
     const text = reader.text();
     let instantiate = compiled.get(text);
     if (instantiate === undefined) {
-      instantiate = compileShape(JSON.parse(text, jsonReviver) as FilterShape, ctx);
+      instantiate = compileShape(JSON.parse(text, meteredReviver) as FilterShape, ctx);
       if (compiled.size >= CACHED_SHAPES_MAX) compiled.clear();
       compiled.set(text, instantiate);
     }
-    return instantiate(readRow(reader), readRow(reader), bytes.length);
+    return instantiate(readRow(reader), readRow(reader), budget);
   };
 }
 
@@ -113,10 +114,15 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
     throw internalError('a read filter cannot contain a subquery');
   });
   const conditions = shape.conditions.map((condition) => env.compile(condition));
-  const sortKeys = compileSortKeys(order, env);
+  const sortKeys = compileSortKeys(
+    order.map((key) => ({ ...key, expr: compared(key.expr) })),
+    env,
+  );
+  const scalars = [...shape.conditions, ...order.map(({ expr }) => expr)];
+  const terms = scalars.reduce((sum, scalar) => sum + termCount(scalar), 0);
   const decodeKey = compileKeyDecoder(keyColumns, keySlots);
   const usedOf = compileRawDecoder(shape.used);
-  return (parameters, cutoff, filterBytes) => {
+  return (parameters, cutoff, budget) => {
     const frame = frameOf(ctx, parameters);
     const stored = valueColumns.map(({ id, type, missingAt }) => {
       return {
@@ -128,28 +134,32 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
     const decodeValue = compileRowDecoder(stored, valueSlots);
     const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
     const last = order.map(({ expr }, i) => sortOrderFor(expr.type).keyOf(cutoff[i] ?? null));
-    const holds = (row: Row): boolean => {
+    let isChecked = false;
+    const holds = (key: Key, value: Uint8Array): boolean => {
+      if (!isChecked) for (const datum of [...parameters, ...cutoff]) checkedBytes(datum);
+      isChecked = true;
+      spend(terms + (key.length + value.length) / COPIED_BYTES_PER_STEP);
+      const row = blank.slice();
+      decodeKey(key, prefix.length, row);
+      decodeValue(value, row);
+      for (const datum of row) spend(checkedBytes(datum) / COPIED_BYTES_PER_STEP);
       if (!conditions.every((condition) => condition(row, frame) === true)) return false;
       // A row that ties with the last one could have been returned in its place.
       const values = keys.map(({ evaluate }) => evaluate(row));
       return compareKeys(keys, values, last) <= 0;
     };
-    let workLeft = WORK_MAX;
-    let stepsLeft = STEPS_MAX;
     return {
       rowKeyOf: (key, value) => {
         if (key.startsWith(prefix)) return key;
         return (prefix + IndexCodec.primaryPieces({ key, value }) + ROW_END) as Key;
       },
       matches: (key, value) => {
-        const row = blank.slice();
-        decodeKey(key, prefix.length, row);
-        decodeValue(value, row);
-        for (const datum of row) workLeft -= filterBytes * datumBytes(datum);
-        if (workLeft < 0 || stepsLeft < 0) return true;
-        const isMatch = withinBudget(holds, row, undefined, stepsLeft);
-        stepsLeft -= lastSpentSteps();
-        return isMatch ?? true;
+        if (budget.stepsLeft <= 0) return undefined;
+        try {
+          return withinBudget(holds, key, value, Math.min(budget.stepsLeft, ROW_STEPS_MAX));
+        } finally {
+          budget.stepsLeft -= lastSpentSteps();
+        }
       },
       hasSameColumns: (before, after) => {
         const [some, others] = [usedOf(before), usedOf(after)];

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import type { JoinRel } from '../../algebra/rel.ts';
+import type { JoinRel, Rel } from '../../algebra/rel.ts';
 import { canRepeat, mayBeObservedRel } from '../../algebra/walk.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../../exec/operator.ts';
 import { BATCH_BYTES, BATCH_ROWS, Yielder, visitRows } from '../../exec/operator.ts';
@@ -47,7 +47,7 @@ export function planSides(
   const mayReadAhead =
     NEEDS_LEFT.has(kind) &&
     leftRows <= (NEEDS_RIGHT.has(kind) ? Math.min(rowsOf(rel.right), BATCH_ROWS) : BATCH_ROWS) &&
-    canRepeat(rel.left) &&
+    (canRepeat(rel.left) || (!NEEDS_RIGHT.has(kind) && isLimited(rel.left))) &&
     !mayBeObservedRel(rel.left);
   const ofRight = mayReadAhead
     ? planNarrowing(rel.right, conjuncts, builder.env(left.columns), builder.found)
@@ -71,6 +71,11 @@ export function planSides(
       right: new AfterReadAhead(right.open(narrowed), source, frame.execution),
     };
   };
+}
+
+/** A subquery that locks rows may be read ahead only if its own LIMIT says how many rows to lock. */
+function isLimited(rel: Rel): boolean {
+  return rel.kind === 'project' ? isLimited(rel.input) : rel.kind === 'limit';
 }
 
 /** Collects the values of the rows that pass through it. */

@@ -8,7 +8,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { ReadFilter, ReservedRows } from '../../../src/base/kv/read-filter.ts';
 import { attempt } from '../../../src/base/kv/read-filter.ts';
-import type { SortKeyRel } from '../../algebra/rel.ts';
+import type { RowRestriction, SortKeyRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import {
   columnsIn,
@@ -69,14 +69,15 @@ export interface FilteredScan {
   /** The row security conditions and the other conditions, except those that the scanned keys imply. */
   readonly guard: readonly Scalar[];
   readonly conditions: readonly Scalar[];
+  readonly restriction: RowRestriction | undefined;
   readonly cutoff: CutoffRequest | undefined;
 }
 
 export interface ScanFilters {
   /** Returns the filter for one execution of the scan, or undefined if every write to its keys matters. */
   readonly ofRows: (frame: Frame) => ReadFilter | undefined;
-  /** Returns a filter without conditions, which all executions share. */
-  readonly ofColumns: () => ReadFilter | undefined;
+  /** Returns a filter that is valid for all frames of an execution. Its only conditions are those of row security. */
+  readonly ofColumns: (frame: Frame) => ReadFilter | undefined;
 }
 
 export const NO_FILTERS: ScanFilters = { ofRows: () => undefined, ofColumns: () => undefined };
@@ -86,7 +87,7 @@ const NO_JOINS: readonly JoinValues[] = [];
 export function planScanFilters(scan: FilteredScan): ScanFilters {
   let columnFilter: ReadFilter | undefined;
   const usesAll = scan.ordinals.length === scan.table.columns.length;
-  const ofColumns = (): ReadFilter | undefined => {
+  const withoutConditions = (): ReadFilter | undefined => {
     if (usesAll) return undefined;
     return (columnFilter ??= new ScanFilter(new ShapeBuilder(scan, false).finish(), NO_ROW));
   };
@@ -103,12 +104,22 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     if (template === undefined) {
       templates.set(key, (template = templateOf(scan, allowsStable, joins)));
     }
-    if (template.isEmpty) return ofColumns();
+    if (template.isEmpty && template.policy === undefined) return withoutConditions();
     // A parameter may fail although no row would have needed its value.
     const parameters = attempt(() => template.parameters.map((each) => each(NO_ROW, frame)));
-    if (parameters === undefined) return ofColumns();
+    if (parameters === undefined) return withoutConditions();
     const isOwn = frame.cutoff?.sort === scan.cutoff?.sort;
     return new ScanFilter(template, parameters, isOwn ? frame.cutoff : undefined, joins);
+  };
+  if (scan.restriction?.policyRole === undefined) return { ofRows, ofColumns: withoutConditions };
+  let ofGuard: ScanFilters | undefined;
+  const ofColumns = (frame: Frame): ReadFilter | undefined => {
+    // TABLESAMPLE adds conditions to the guard, which may use the columns of an outer query.
+    const isOwn = (id: ColumnId): boolean => scan.env.slotOf(id) !== undefined;
+    ofGuard ??= scan.guard.every((condition) => [...columnsIn(condition)].every(isOwn))
+      ? planScanFilters({ ...scan, conditions: [], cutoff: undefined })
+      : NO_FILTERS;
+    return ofGuard.ofRows(frame);
   };
   return { ofRows, ofColumns };
 }
@@ -127,6 +138,7 @@ interface Template {
   readonly sortKeyCount: number;
   /** True if there are neither conditions nor sort keys. */
   readonly isEmpty: boolean;
+  readonly policy: ReservedRows['policy'];
 }
 
 class ScanFilter implements ReadFilter {
@@ -147,7 +159,9 @@ class ScanFilter implements ReadFilter {
   forReservation(): ReservedRows | undefined {
     if (this.#reserved === undefined) {
       const bytes = this.#encodeWith(NO_ROW);
-      this.#reserved = { rows: bytes && { id: bytes.toString('latin1'), bytes } };
+      this.#reserved = {
+        rows: bytes && { id: bytes.toString('latin1'), bytes, policy: this.#template.policy },
+      };
     }
     return this.#reserved.rows;
   }
@@ -178,10 +192,11 @@ function templateOf(
   joins: readonly JoinValues[],
 ): Template {
   const builder = new ShapeBuilder(scan, allowsStable);
-  // A volatile condition may have an effect for rows that the other conditions reject.
+  // A volatile condition may have an effect for rows that the other conditions reject. Other routines may too, but they
+  // run above the scan, and see only the rows that pass the conditions of the filter.
   if ([...scan.guard, ...scan.conditions].some(isVolatile)) return builder.finish();
   // Without all of the row security conditions, a conflict would reveal whether a hidden row satisfies the others.
-  if (!scan.guard.every((condition) => builder.addCondition(condition))) return builder.finish();
+  if (!builder.addGuard()) return builder.finish();
   for (const condition of scan.conditions) builder.addCondition(condition);
   for (const [join, { narrowing }] of joins.entries()) builder.addJoin(join, narrowing);
   // A row that sorts after the cutoff by the leading keys also does so by all keys.
@@ -198,10 +213,18 @@ class ShapeBuilder {
   readonly #joined: JoinedParameter[] = [];
   #slots = new Set<number>();
   #termsLeft = TERMS_MAX;
+  #hasWholeGuard = false;
 
   constructor(scan: FilteredScan, allowsStable: boolean) {
     this.#scan = scan;
     this.#allowsStable = allowsStable;
+  }
+
+  /** Returns whether all row security conditions were added. */
+  addGuard(): boolean {
+    const { guard, restriction } = this.#scan;
+    if (restriction?.isGuardPartial === true) return false;
+    return (this.#hasWholeGuard = guard.every((condition) => this.addCondition(condition)));
   }
 
   addCondition(condition: Scalar): boolean {
@@ -234,7 +257,8 @@ class ShapeBuilder {
   }
 
   finish(): Template {
-    const { table, ordinals } = this.#scan;
+    const { table, ordinals, guard, restriction } = this.#scan;
+    const role = this.#hasWholeGuard ? restriction?.policyRole : undefined;
     const shape: FilterShape = {
       prefix: codecOf(table).prefix,
       used: ordinals.map((ordinal) => must(table.columns[ordinal]).id).sort((a, b) => a - b),
@@ -248,6 +272,7 @@ class ShapeBuilder {
       joined: this.#joined,
       sortKeyCount: this.#order.length,
       isEmpty: this.#conditions.length + this.#order.length === 0,
+      policy: role === undefined ? undefined : { role, isImpliedByKeys: guard.length === 0 },
     };
   }
 

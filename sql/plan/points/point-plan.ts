@@ -110,7 +110,7 @@ export function pointScan({ access, predicate, spec, filters, lock }: PointScan)
       const value =
         txn === undefined
           ? kv.latestGet(key, fence, signal)
-          : txn.get(key, fence, filters.ofColumns());
+          : txn.get(key, fence, filters.ofColumns(frame));
       return thenMaybe(value, (found) => rowOf(key, found, frame));
     };
   }

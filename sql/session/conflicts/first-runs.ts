@@ -53,10 +53,18 @@ export class FirstRuns {
     this.#env = env;
   }
 
-  /** Returns a promise if another session is running the site for the first time. It resolves on cancellation too. */
-  enter(site: string, runner: RunningSession, timeoutMs: number): Promise<void> | undefined {
+  /**
+   * Returns a promise if another session is running the site for the first time. It resolves on cancellation too.
+   * `mayBeFirst` says whether others may wait for this session.
+   */
+  enter(
+    site: string,
+    runner: RunningSession,
+    timeoutMs: number,
+    mayBeFirst: () => boolean,
+  ): Promise<void> | undefined {
     const run = this.#sites.get(site);
-    if (run === undefined) {
+    if (run === undefined && mayBeFirst()) {
       this.#begin(site, runner);
       this.#nextMessage().begun.push(site);
     }

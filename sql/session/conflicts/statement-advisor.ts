@@ -11,6 +11,9 @@ import type {
   ReservationAdvice,
 } from '../../../src/base/kv/read-advisor.ts';
 import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import type { RowAccess } from '../../catalog/roles/row-access.ts';
+import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';
 import { isScriptMember } from '../../ddl/extension-members.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';
@@ -31,6 +34,7 @@ const HEAD_LENGTH = 32;
 interface AdvisedSession extends RunningSession {
   readonly shared: ConflictRecords &
     Pick<SharedState, 'catalogCache' | 'learnedReads' | 'firstRuns' | 'fingerprints'>;
+  readonly clientPrivileges: RolePrivileges | undefined;
   readonly settings: Settings;
   readonly block:
     | {
@@ -118,7 +122,9 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
     if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
     const { reservationTimeoutMs } = ctx.settings.config;
-    return ctx.shared.firstRuns.enter(this.#siteOf(tableId), ctx, reservationTimeoutMs);
+    // The waiters may be about to write any row of the table.
+    const mayBeFirst = (): boolean => this.#accessTo(tableId) === 'all';
+    return ctx.shared.firstRuns.enter(this.#siteOf(tableId), ctx, reservationTimeoutMs, mayBeFirst);
   }
 
   adviceFor(tableId: number): ReservationAdvice | undefined {
@@ -130,9 +136,19 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     const { isLocking } = this.#ownFingerprint();
     const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId, isLocking);
     if (mode === undefined) return undefined;
-    const isWholeTable = mode === 'table';
+    const access = this.#accessTo(tableId);
+    if (access === 'none') return undefined;
+    const policyRole = access === 'policy' ? this.#ctx.clientPrivileges?.oid : undefined;
+    const isWholeTable = mode === 'table' && access === 'all';
     const timeoutMs = settings.config.reservationTimeoutMs;
-    return { mode: isWholeTable ? 'exclusive' : mode, isWholeTable, timeoutMs };
+    return { mode: mode === 'table' ? 'exclusive' : mode, isWholeTable, timeoutMs, policyRole };
+  }
+
+  /** The client's own access counts, even if a view or a SECURITY DEFINER function reads the table for it. */
+  #accessTo(tableId: number): RowAccess {
+    const { clientPrivileges, shared } = this.#ctx;
+    if (clientPrivileges === undefined) return 'all';
+    return inheritedRowAccessOf(tableId, clientPrivileges, shared.catalogCache);
   }
 
   noteWrite(tableId: number): void {

@@ -3,6 +3,7 @@
  * of zeros at the end or after the point is stored as an exponent, so short input stays short. The numbers can be very
  * long, so this file uses only string operations.
  */
+import { spend } from '../../../src/base/work-budget.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { MAX_INTEGER_DIGITS, MAX_SCALE } from '../numeric/decimal.ts';
 
@@ -55,6 +56,8 @@ export function plainNumber(compact: string): string {
 }
 
 function formatParts({ sign, digits, zeros, scale }: Parts): string {
+  // A short number can stand for very many zeros.
+  spend((zeros + scale) / 8);
   const all = (digits + '0'.repeat(zeros)).padStart(scale + 1, '0');
   const point = all.length - scale;
   return scale === 0 ? sign + all : `${sign}${all.slice(0, point)}.${all.slice(point)}`;

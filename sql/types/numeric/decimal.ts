@@ -6,6 +6,7 @@
  * A value can have 131,072 digits before the point and 16,383 after it. Exceeding a limit throws 22003.
  */
 import { assert } from '../../../src/base/assert.ts';
+import { spend } from '../../../src/base/work-budget.ts';
 import { SqlError, divisionByZero, invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { trimSpace } from '../text/characters.ts';
 
@@ -34,7 +35,11 @@ const POWERS: bigint[] = [1n];
 export function pow10(n: number): bigint {
   const known = POWERS[n];
   if (known !== undefined) return known;
-  if (n > 1024) return 10n ** BigInt(n);
+  if (n > 1024) {
+    // A short text such as '1e100000' leads here, so the size of a call's arguments does not show this work.
+    spend(n ** 1.5 / 400);
+    return 10n ** BigInt(n);
+  }
   let value = POWERS[POWERS.length - 1] ?? 1n;
   while (POWERS.length <= n) {
     value *= 10n;

@@ -462,7 +462,7 @@ export class QuorateNode {
         protectedFrom: (range) => this.space.follower.limitOf(range),
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
-        decodeFilter: (bytes) => this.kv.decodeFilter(bytes),
+        decodeFilter: (bytes, budget) => this.kv.decodeFilter(bytes, budget),
         recover: (attemptId, anchor, span) =>
           void this.#gateway.recovery.recoverAt(attemptId, anchor, span),
       },

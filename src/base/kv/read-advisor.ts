@@ -13,6 +13,8 @@ export interface ReservationAdvice {
   readonly isWholeTable: boolean;
   /** How long the holder of a reservation may be idle while other transactions wait for it. */
   readonly timeoutMs: number;
+  /** Set if row security hides rows from the client's role. Only a read that applies that role's policy may reserve. */
+  readonly policyRole?: number | undefined;
 }
 
 /**

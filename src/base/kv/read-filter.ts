@@ -26,6 +26,8 @@ export interface ReservedRows {
   /** Equal for filters with the same conditions, values and columns. It leaves out the cutoff of `ORDER BY ... LIMIT`. */
   readonly id: string;
   readonly bytes: Uint8Array;
+  /** Set if the scanned keys and the filter together exclude every row that row security hides from `role`. */
+  readonly policy?: { readonly role: number; readonly isImpliedByKeys: boolean } | undefined;
 }
 
 /** A span or an existence check in a read set. An existence check has no filter. */
@@ -33,18 +35,26 @@ export interface FilteredRead extends Span {
   readonly filter?: Pick<ReadFilter, 'encode'> | undefined;
 }
 
+/** The work that a leader does for all filters in one synchronous step, in the steps of work-budget.ts. */
+export const FILTER_STEPS_MAX = 300_000;
+
+/** The work that is left for some filters. Decoding one and testing a row both reduce it. */
+export interface FilterBudget {
+  stepsLeft: number;
+}
+
 /** A decoded filter. Its methods are synchronous, do a bounded amount of work, and may throw. */
 export interface RowMatcher {
   /** Returns the key of the row that a stored entry belongs to. That is `key` itself, except in a secondary index. */
   rowKeyOf(key: Key, value: Uint8Array): Key;
-  /** Returns false only if the row has no effect on the statement's result. */
-  matches(key: Key, value: Uint8Array): boolean;
+  /** Returns false only if the row has no effect on the statement's result, and undefined if the budget is too small. */
+  matches(key: Key, value: Uint8Array): boolean | undefined;
   /** Returns true only if two versions of a row are identical in every column that the statement used. */
   hasSameColumns(before: Uint8Array, after: Uint8Array): boolean;
 }
 
 /** Decodes a filter, which may come from another release. Throws or returns undefined if that is not possible. */
-export type FilterDecoder = (bytes: Uint8Array) => RowMatcher | undefined;
+export type FilterDecoder = (bytes: Uint8Array, budget: FilterBudget) => RowMatcher | undefined;
 
 /**
  * Returns the value of a key at the snapshot, followed by all its newer values, with undefined for "no row". Returns
@@ -87,14 +97,18 @@ type Versions = readonly (Uint8Array | undefined)[];
 
 /** The columns that the conditions test count as used, so a row with the same columns still matches. */
 function isSameRow(matcher: RowMatcher, key: Key, [before, ...newer]: Versions): boolean {
-  if (before === undefined || isBroken('TXN-20 old row') || !matcher.matches(key, before)) {
+  if (
+    before === undefined ||
+    isBroken('TXN-20 old row') ||
+    matcher.matches(key, before) === false
+  ) {
     return noneMatches(matcher, key, newer);
   }
   return newer.every((after) => after !== undefined && matcher.hasSameColumns(before, after));
 }
 
 function noneMatches(matcher: RowMatcher, key: Key, versions: Versions): boolean {
-  return versions.every((value) => value === undefined || !matcher.matches(key, value));
+  return versions.every((value) => value === undefined || matcher.matches(key, value) === false);
 }
 
 /** Returns undefined if the filter fails, for whatever reason. */
