@@ -224,6 +224,9 @@ function hasChangeOnDisk(
 /**
  * Returns the versions of a key with a long history. If they exceed a page, the oldest ones are complete up to the
  * first that does not fit. The stream of versions would have to read all newer ones to get there.
+ *
+ * The result includes each memtable's last version before the interval. It may be the old value, and `addOldValues`
+ * looks only in the engine. A memtable has such versions when a Raft snapshot of any range has raised the window floor.
  */
 async function oldestOf(
   tables: readonly Memtable[],
@@ -232,6 +235,7 @@ async function oldestOf(
   { after, upTo, limitBytes }: ChangeQuery,
 ): Promise<Version[]> {
   const versions = versionsIn(tables, key, after);
+  versions.push(...tables.flatMap((table) => table.at(key, after) ?? []));
   const heads = engine.iterate(headKey(key), headKey(keyAfter(key)), { snapshot, limit: 1 });
   const [start, end] = [historyAtOrBelow(key, upTo).start, historyAtOrBelow(key, after).start];
   const history = engine.iterate(start, end, { snapshot, reverse: true });

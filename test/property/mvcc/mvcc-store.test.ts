@@ -51,6 +51,7 @@ type Command =
     }
   | { kind: 'backfill'; key: number; value: string; ts: number }
   | { kind: 'checkpoint' }
+  | { kind: 'install' }
   | { kind: 'raise'; side: 'left' | 'right'; lag: number }
   | { kind: 'turn' }
   | { kind: 'crash'; after: number; coin: boolean[] }
@@ -84,6 +85,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     }),
   },
   { weight: 2, arbitrary: fc.constant({ kind: 'checkpoint' as const }) },
+  { weight: 1, arbitrary: fc.constant({ kind: 'install' as const }) },
   { weight: 4, arbitrary: fc.constant({ kind: 'turn' as const }) },
   {
     weight: 1,
@@ -261,6 +263,9 @@ async function run(bench: Bench, step: Command): Promise<void> {
     case 'checkpoint':
       bench.checkpoint();
       return;
+    case 'install':
+      await turnUntil(bench, installOtherRange(store, bench.now as Timestamp));
+      return;
     case 'raise':
       bench.thresholds[step.side] = Math.max(bench.thresholds[step.side], bench.now - step.lag);
       return;
@@ -296,6 +301,15 @@ async function run(bench: Bench, step: Command): Promise<void> {
     case 'dump':
       expect(await dump(store, ALL)).toEqual(model.dump(ALL));
   }
+}
+
+/** Installs and removes a replica of another range. That raises the window floor above the versions in memory. */
+async function installOtherRange(store: MvccStore, ts: Timestamp): Promise<void> {
+  const span = pointSpan('x' as Key);
+  const installation = await store.install(rangeId(2), span, []);
+  await installation.write([{ key: span.start, ts, attemptId: txn(0), value: Buffer.from('x') }]);
+  await installation.finish([]);
+  await store.clear(span, [], []);
 }
 
 async function checkScan(
@@ -398,6 +412,20 @@ describe('MvccStore against the model', () => {
         }
       }),
       { numRuns: 100 },
+    );
+  });
+
+  it('agrees on the changes of keys with long histories, also after snapshots of other ranges', async () => {
+    const kinds = new Set(['apply', 'bulk', 'checkpoint', 'turn', 'install', 'changes']);
+    const steps = command.filter(({ kind }) => kinds.has(kind));
+    await fc.assert(
+      fc.asyncProperty(fc.array(steps, { minLength: 40, maxLength: 80 }), async (commands) => {
+        const bench = new Bench();
+        await bench.start();
+        for (const step of commands) await run(bench, step);
+        await bench.finishCheckpoint();
+      }),
+      { numRuns: 60 },
     );
   });
 

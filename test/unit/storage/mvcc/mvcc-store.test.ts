@@ -279,6 +279,34 @@ describe('staged parts', () => {
   );
 });
 
+describe('the changes of a key', () => {
+  it.each([
+    ['the active memtable', 0],
+    ['the frozen memtable', 1],
+    ['the engine', 2],
+  ])(
+    'start with the old value from %s after a snapshot of another range',
+    async (_, checkpoints) => {
+      put('a', 'stale', 10);
+      await checkpoint();
+      put('a', 'old', 20);
+      for (let taken = 0; taken < checkpoints; taken++) await checkpoint();
+      for (let ts = 30; ts < 40; ts++) put('a', `v${ts}`, ts);
+      // The snapshot makes the store scan the engine for changes that are all in memory.
+      const installation = await store.install(RANGE, prefixSpan('m' as Key), []);
+      const ts = 50 as Timestamp;
+      await installation.write([{ key: 'm' as Key, ts, attemptId: txn(ts), value: undefined }]);
+      await installation.finish([]);
+      // The key's history is longer than the small pages, and shorter than the large one.
+      for (const limitBytes of [1, 300, 10_000]) {
+        const query = { span: ALL, after: 25 as Timestamp, upTo: ts, wantsOld: true, limitBytes };
+        const { changes } = await store.changes(query);
+        expect(changes[0]).toMatchObject({ ts: 30, oldTs: 20, old: Buffer.from('old') });
+      }
+    },
+  );
+});
+
 describe('snapshots (RANGE-2)', () => {
   const span = prefixSpan('m' as Key);
   const mark = [{ key: MARK, value: Buffer.from('1') }];
