@@ -3,6 +3,7 @@
  * which takes 0.2 s of CPU time to load and would slow down nodes that are starting on the same machine.
  */
 import http from 'node:http';
+import { withoutNodeAdvice } from '../../base/env/node/net/node-advice.ts';
 import { NO_RESPONSE } from './status.ts';
 import type { NodeStatus } from './status.ts';
 
@@ -48,7 +49,7 @@ export async function queryNode(
     const fail = ({ message }: Error): void =>
       resolve({
         isOk: false,
-        text: https === undefined ? NO_RESPONSE : `${NO_RESPONSE}: ${message}`,
+        text: https === undefined ? NO_RESPONSE : `${NO_RESPONSE}: ${withoutNodeAdvice(message)}`,
       });
     const take = (response: http.IncomingMessage): void => {
       let text = '';

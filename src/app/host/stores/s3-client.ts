@@ -7,6 +7,7 @@ import https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { untilAborted } from '../../../base/cancellation.ts';
+import { withoutNodeAdvice } from '../../../base/env/node/net/node-advice.ts';
 import { BackupError } from '../../../base/kv/backups.ts';
 import { sizeOfParts } from './byte-pieces.ts';
 import { errnoOf } from './file-queue.ts';
@@ -124,7 +125,7 @@ function asFailure(error: unknown): S3Failure {
   if (error instanceof S3Failure) return error;
   if (error instanceof BackupError) return new S3Failure(error.code, error.message, error.hint);
   const errno = errnoOf(error);
-  const { message } = error as Error;
+  const message = withoutNodeAdvice((error as Error).message);
   if (/CERT|UNABLE_TO_VERIFY/.test(errno)) {
     const hint = 'If the server uses a private certificate authority, name it with --backup-s3-ca.';
     return new S3Failure('store_unavailable', `the server is not trusted: ${message}`, hint);

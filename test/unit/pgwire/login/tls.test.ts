@@ -1,7 +1,9 @@
 /**
  * Tests TLS for SQL clients: negotiation, client certificate authentication, and the errors for invalid certificates.
  */
+import { once } from 'node:events';
 import fs from 'node:fs';
+import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import tls from 'node:tls';
@@ -15,6 +17,7 @@ import {
 } from '../../../../src/app/host/certificates/issue-certificate.ts';
 import type { IssuedPair } from '../../../../src/app/host/certificates/issue-certificate.ts';
 import { NodeCertificates } from '../../../../src/base/env/node/net/node-certificates.ts';
+import { startTls } from '../../../../src/base/env/node/net/tcp-dialer.ts';
 import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
@@ -138,7 +141,8 @@ describe('a client', () => {
     [
       'one of another authority',
       issueForClient(stranger, 'bob', life),
-      `${invalid} | The certificate is not valid: unable to verify the first certificate.`,
+      // OpenSSL words the reason. Nothing may follow it, such as Node.js's advice on its own flags.
+      expect.stringMatching(/^28000 .* is not valid: [a-z ]*(verify|issuer)[a-z ]*\.$/),
     ],
     [
       'one that has expired',
@@ -146,7 +150,7 @@ describe('a client', () => {
       `${invalid} | The certificate is not valid: certificate has expired.`,
     ],
   ])('that presents %s is rejected with an explanation', async (_what, pair, answer) => {
-    expect(await seen('bob', pair === undefined ? trusted : shown(pair))).toBe(answer);
+    expect(await seen('bob', pair === undefined ? trusted : shown(pair))).toEqual(answer);
   });
 
   it('can reconnect with its previous TLS session', async () => {
@@ -188,6 +192,17 @@ describe('direct TLS negotiation', () => {
       reason: 'TLS handshake failed: no application protocol',
     });
   });
+});
+
+it('an outgoing connection reports an untrusted server without advice on how to start Node.js', async () => {
+  const { certificate: cert, key } = issueForNode(stranger, [HOST], life);
+  const untrusted = tls.createServer({ cert, key }).listen(0, HOST);
+  await once(untrusted, 'listening');
+  const socket = net.connect((untrusted.address() as net.AddressInfo).port, HOST);
+  const [error] = await once(startTls(socket, HOST, { ca: authority.certificate }), 'error');
+  untrusted.close();
+  expect(error).toMatchObject({ code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
+  expect((error as Error).message).not.toContain('Node.js');
 });
 
 it('rejects unencrypted data sent after the SSL request', async () => {

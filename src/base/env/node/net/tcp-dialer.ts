@@ -1,8 +1,10 @@
 /** The real outgoing connections of a node, over TCP or Unix sockets. */
+import { errorMonitor, type EventEmitter } from 'node:events';
 import fs from 'node:fs/promises';
 import net from 'node:net';
 import tls from 'node:tls';
 import type { ClientTls, DialedSocket, Dialer, DialHandlers } from '../../dialer.ts';
+import { withoutNodeAdvice } from './node-advice.ts';
 import { bindingOf } from './tls-upgrade.ts';
 
 /** TCP keepalive probes start after this much idle time. Node.js then sends ten probes, one per second. */
@@ -26,7 +28,7 @@ export const tcpDialer: Dialer = {
 /** Starts the client's side of a TLS handshake on an open connection to `host`. */
 export function startTls(socket: net.Socket, host: string, security: ClientTls): tls.TLSSocket {
   const { ca, cert, key, skipsHostCheck } = security;
-  return tls.connect({
+  const encrypted = tls.connect({
     socket,
     host,
     ca,
@@ -36,6 +38,10 @@ export function startTls(socket: net.Socket, host: string, security: ClientTls):
     ...(net.isIP(host) === 0 && { servername: host }),
     ...(skipsHostCheck === true && { checkServerIdentity: () => undefined }),
   });
+  (encrypted as EventEmitter).on(errorMonitor, (error: Error) => {
+    error.message = withoutNodeAdvice(error.message);
+  });
+  return encrypted;
 }
 
 class TcpClientSocket implements DialedSocket {

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import type net from 'node:net';
 import tls from 'node:tls';
 import type { ClientCertificate, Encryption } from '../../sockets.ts';
+import { withoutNodeAdvice } from './node-advice.ts';
 
 /** The server's certificates. Read the fields for each connection, because they change on reload. */
 export interface ServerCertificates {
@@ -64,7 +65,8 @@ interface Inner {
 function problemOf(socket: tls.TLSSocket): string | undefined {
   const { _handle: inner } = socket as unknown as { _handle?: Partial<Inner> | null };
   if (typeof inner?.verifyError !== 'function') return 'it cannot be verified';
-  return inner.verifyError()?.message;
+  const error = inner.verifyError();
+  return error ? withoutNodeAdvice(error.message) : undefined;
 }
 
 /**
