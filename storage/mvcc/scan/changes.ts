@@ -225,8 +225,9 @@ function hasChangeOnDisk(
  * Returns the versions of a key with a long history. If they exceed a page, the oldest ones are complete up to the
  * first that does not fit. The stream of versions would have to read all newer ones to get there.
  *
- * The result includes each memtable's last version before the interval. It may be the old value, and `addOldValues`
- * looks only in the engine. A memtable has such versions when a Raft snapshot of any range has raised the window floor.
+ * FEED-8: the result includes each memtable's last version before the interval, because `addOldValues` looks for the
+ * old value only in the engine. A memtable has such versions after a Raft snapshot of any range has raised the window
+ * floor.
  */
 async function oldestOf(
   tables: readonly Memtable[],
