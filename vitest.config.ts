@@ -10,28 +10,29 @@ import { productImports } from './test/support/bundle/product-imports.ts';
 import { directExports } from './test/support/direct-exports.ts';
 import { SlowestFiles } from './test/support/slowest-files.ts';
 
-/** Files in the folders of the quick tier that are too slow for it. */
+/** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
 const TOO_SLOW = [
   'test/golden/sql/waiting-*.test.ts',
-  'test/property/{mvcc/mvcc-store,mvcc/cached-scans,raft/raft,raftlog/raft-log,check/check-history}.test.ts',
-  'test/property/sql/{lookups,many-rows,optimizer,pipelining,points,spilled-operators}.test.ts',
-  'test/property/sql/{savepoints,system-catalogs,watch,windows}.test.ts',
   'test/unit/bench/**/*.test.ts',
-  'test/unit/cluster/replica/outcome-table.test.ts',
-  'test/unit/sql/{exec/large-cascades,plan/correlated,plan/rows-read,session/privileges}.test.ts',
-  'test/unit/testing/explore.test.ts',
-  'test/unit/cluster/gateway/write-spill.test.ts',
-  'test/unit/sql/{exec/node-memory,exec/spilling,introspection/system-catalog,plan/complexity}.test.ts',
-  'test/unit/storage/raftlog/raft-log-recovery.test.ts',
+  'test/unit/cluster/{gateway/write-buffer,gateway/write-spill,replica/outcome-table}.test.ts',
+  'test/unit/console/prompt.test.ts',
+  'test/unit/history/metrics-history.test.ts',
+  'test/unit/import/{ambiguity,import-file,xlsx}.test.ts',
+  'test/unit/sql/exec/{copy,index-filler,large-cascades,node-memory,offloaded-calls,spilling}.test.ts',
+  'test/unit/sql/{introspection/system-catalog,parser/parse,replication/subscription-worker}.test.ts',
+  'test/unit/sql/plan/{complexity,correlated,rows-read}.test.ts',
+  'test/unit/sql/session/{access-matrix,privileges,restore}.test.ts',
+  'test/unit/storage/{mvcc/live-size,mvcc/memtable,raftlog/raft-log-recovery}.test.ts',
+  'test/unit/testing/{cluster,explore}.test.ts',
 ];
 const SMOKE = ['test/e2e/smoke.test.ts', 'test/sim/determinism.test.ts'];
 const QUICK = [
-  'test/{unit,golden,compliance,property}/**/*.test.ts',
+  'test/{unit,golden,compliance}/**/*.test.ts',
   'test/docs/generated/**/*.test.ts',
   'test/tidy.test.ts',
   ...SMOKE,
 ];
-const SLOW = [...TOO_SLOW, 'test/fuzz/**/*.test.ts'];
+const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
 const SIM = ['test/sim/**/*.test.ts'];
 
 // These options are repeated in each project because `--maxWorkers` does not reach a project that uses `extends`.
@@ -44,6 +45,7 @@ const SHARED = {
     'test/support/late-optimization.ts',
     'test/support/property-seed.ts',
     'test/support/bundle/load-bundle.ts',
+    'test/support/cpu-time.ts',
   ],
   // A worker loads the product once for all its files.
   isolate: false,
