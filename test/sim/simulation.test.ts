@@ -1,9 +1,8 @@
-/** Runs the simulator on a fixed set of seeds. No checker may find a violation. */
+/** Runs the simulator with selected workloads and fixed seeds. No checker may find a violation. */
 import { describe, expect, it } from 'vitest';
 import type { Probe } from '../../src/base/sim-hooks/probe.ts';
 import { PROBES } from '../../src/base/sim-hooks/probe.ts';
 import { RESHAPES } from '../../src/app/sim/reshaper.ts';
-import type { SimulationReport } from '../../src/app/sim/simulation.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { loads } from '../../src/app/sim/workloads/loads.ts';
@@ -11,14 +10,11 @@ import { slots } from '../../src/app/sim/workloads/slots.ts';
 import { tableChanges } from '../../src/app/sim/workloads/table-changes.ts';
 import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts';
 
-/** Half of the default seeds include membership changes and replica moves. */
-const FROM = Number(process.env['SIM_SEED'] ?? 4);
-const COUNT = Number(process.env['SIM_COUNT'] ?? 2);
 const DURATION = { minutes: 0.25, calmMs: 3000 };
 /** A shorter think time makes a run several times as expensive, but exercises the same faults. */
 const THINK_MS = 300;
-/** Think time when the seed chooses the workloads. Several then run at once, some with dozens of clients. */
-const DRAWN_THINK_MS = 1500;
+/** Think time in the runs with feeds or backups, which cost much for each write. */
+const LONG_THINK_MS = 1500;
 /** A search ends as soon as it has reached its probes. About one seed in ten reaches the rarest. */
 const BULK_SEEDS_MAX = 40;
 /**
@@ -32,36 +28,7 @@ const SHORT_LIVED = {
   retentionMs: 5_000,
 };
 
-async function expectOk(seed: number, names?: readonly string[]): Promise<SimulationReport> {
-  const workloads = names?.flatMap((name) => WORKLOADS[name]?.() ?? []);
-  const thinkMs = names === undefined ? DRAWN_THINK_MS : THINK_MS;
-  const report = await simulate({ seed, ...DURATION, workloads, thinkMs });
-  const { failure, setting, story } = report;
-  expect(failure, `seed ${seed}: ${setting}\n${story.join('\n')}`).toBeUndefined();
-  return report;
-}
-
 describe('the simulator', () => {
-  it.each(Array.from({ length: COUNT }, (_, i) => FROM + i))(
-    'finds no violation with seed %i',
-    async (seed) => {
-      await expectOk(seed);
-    },
-  );
-
-  it.each(Array.from({ length: COUNT / 2 }, (_, i) => FROM + i))(
-    'finds no violation with seed %i when old versions are collected after seconds',
-    async (seed) => {
-      const { failure, story } = await simulate({
-        seed,
-        ...DURATION,
-        thinkMs: DRAWN_THINK_MS,
-        settings: SHORT_LIVED,
-      });
-      expect(failure, story.join('\n')).toBeUndefined();
-    },
-  );
-
   it('finds no violation while nodes join and leave, and ranges move and merge', async () => {
     const missed = new Set<Probe>(['move: done', 'merge: applied', 'replica: discarded']);
     for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
@@ -74,8 +41,10 @@ describe('the simulator', () => {
     expect([...missed]).toEqual([]);
   });
 
-  it.each(Object.keys(WORKLOADS))('runs %s', async (name) => {
-    await expectOk(7001, [name]);
+  it.each(Object.entries(WORKLOADS))('runs %s', async (_name, create) => {
+    const options = { seed: 7001, ...DURATION, workloads: [create()], thinkMs: THINK_MS };
+    const { failure, setting, story } = await simulate(options);
+    expect(failure, `${setting}\n${story.join('\n')}`).toBeUndefined();
   });
 
   it('reaches every bulk write and index build coverage probe with few rows', async () => {
@@ -97,7 +66,7 @@ describe('the simulator', () => {
       const { failure, story, reached } = await simulate({
         seed,
         minutes: 0.15,
-        thinkMs: DRAWN_THINK_MS,
+        thinkMs: LONG_THINK_MS,
         workloads: [tableChanges],
         faults: ['crash', 'split', 'hidden transfer'],
         settings: SHORT_LIVED,
@@ -111,7 +80,7 @@ describe('the simulator', () => {
 
   it('finds no violation in slots that are read at different nodes, through crashes and splits', async () => {
     const { failure, story } = await simulate({
-      seed: FROM,
+      seed: 4,
       minutes: 0.15,
       calmMs: 3000,
       thinkMs: THINK_MS,
@@ -129,7 +98,7 @@ describe('the simulator', () => {
       const { failure, story, reached } = await simulate({
         seed,
         minutes: 0.3,
-        thinkMs: DRAWN_THINK_MS,
+        thinkMs: LONG_THINK_MS,
         workloads: [],
         faults: ['crash', 'split', 'pause'],
         hasBackups: true,

@@ -129,10 +129,10 @@ const OPTIONAL_WORKLOADS = new Map([
   ['deferred-updates', 0.1],
   ['predicates', 0.3],
   ['table-changes', 0.2],
-  ['coord', 0],
-  ['etcd', 0],
-  ['slots', 0],
-  ['subscription', 0],
+  ['coord', 0.1],
+  ['etcd', 0.1],
+  ['slots', 0.1],
+  ['subscription', 0.1],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;
@@ -364,12 +364,13 @@ class Simulation {
       await this.#feeds.finish(() => this.#hasFailed());
       await this.#drain();
     }
+    for (const workload of this.#workloads)
+      await this.#world.settle(this.#audit(workload, 'check'));
+    // This releases every protection, so it must follow the checks that read slots and watches.
     if (this.#backups !== undefined) {
       await this.#backups.checkLeftovers();
       await this.#drain();
     }
-    for (const workload of this.#workloads)
-      await this.#world.settle(this.#audit(workload, 'check'));
     await this.#checker.compareVersions(this.#world);
     await this.#checker.checkNoOrphanedRows(this.#world);
     await this.#checker.checkNoOrphanedParts(this.#world);
@@ -602,7 +603,7 @@ function drawRowLocks({ seed, workloads, rowLocks }: SimulationOptions): Partial
   return hasFew ? { rowLocks: fewRowLocks(seed) } : {};
 }
 
-function drawWorkloads(random: Random, seed: number): Workload[] {
+export function drawWorkloads(random: Random, seed: number): Workload[] {
   const names = Object.keys(WORKLOADS).filter((name) => !OPTIONAL_WORKLOADS.has(name));
   const chosen = new Set(Array.from({ length: random.int(1, 3) }, () => pick(random, names)));
   // Use a separate random stream, so that seeds which choose none of these workloads keep their traces.

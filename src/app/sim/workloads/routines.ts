@@ -18,13 +18,13 @@ const EACH = 10;
 const BURST = 30;
 /** Uses three values of the eight that it allocates, and gives the others back. */
 const SOME_TICKETS =
-  "SELECT CASE WHEN g <= 3 THEN nextval('tickets') END FROM generate_series(1, 8) g";
+  "SELECT CASE WHEN g <= 3 THEN nextval('ticket_numbers') END FROM generate_series(1, 8) g";
 const RAISED = 'P0001';
 
 const SCHEMA = [
   'CREATE TABLE stock (id integer PRIMARY KEY, n integer CHECK (n >= 0), edition integer)',
   'CREATE TABLE journal (id bigserial PRIMARY KEY, shelf integer, change integer)',
-  'CREATE SEQUENCE tickets',
+  'CREATE SEQUENCE ticket_numbers',
   `INSERT INTO stock SELECT g, ${EACH}, 0 FROM generate_series(1, ${SHELVES}) g`,
   `CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$
    BEGIN INSERT INTO journal (shelf, change) VALUES (NEW.id, NEW.n - OLD.n); RETURN NULL; END $$`,
@@ -135,7 +135,7 @@ async function takeTickets(
   for (let left = BURST; left > 0 && !client.isLost; left--) {
     const before = tickets.highest;
     const outcome = await client.single(
-      left % 5 === 0 ? SOME_TICKETS : "SELECT nextval('tickets')",
+      left % 5 === 0 ? SOME_TICKETS : "SELECT nextval('ticket_numbers')",
     );
     if (outcome.kind !== 'ok') return;
     for (const [value] of outcome.value.rows) {

@@ -59,8 +59,10 @@ export function coordWorkload({ name, clients, splits, start }: CoordWorkload): 
       await role(client).finally(() => idle.push(role));
     },
 
+    // Abandoned leases must end here, because the checks of feeds and backups need tables that no longer change.
+    finish: (client) => must(started).finish(client),
+
     async check(client, { cluster }) {
-      await must(started).finish(client);
       await must(run).check(client);
       // The simulator's last check writes keys that are not rows into every range, and the expiry would decode them.
       for (const { sessions } of cluster.alive()) sessions?.coord.stop();
