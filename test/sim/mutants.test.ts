@@ -1,16 +1,21 @@
 /**
- * Mutation tests of the protocol's rules. With a rule broken, the simulator's checkers must find a violation within a
- * few seeds, and the golden script that explains the rule must produce different output. The first seed tried is one
- * that is known to have found the violation. The manual lists the rules that no workload tests yet.
+ * Mutation tests of the protocol's rules. With a rule broken, the simulator's checkers must find the kind of violation
+ * that the rule prevents, on a seed that passes with the rule intact. The golden script that explains the rule must
+ * produce different output. The manual lists the rules that no workload tests yet.
+ *
+ * The first seed tried is one that is known to have found the violation. A change in timing gives that seed a different
+ * run, so the search goes on through the following seeds, and prints the one to start from.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
 import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import type { Fault } from '../../src/app/sim/faults.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Reshape } from '../../src/app/sim/reshaper.ts';
+import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { THINK_MIN_MS, simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { TXN_SCRIPTS, txnInterpreter } from '../golden/txn/txn-interpreter.ts';
@@ -18,7 +23,11 @@ import type { Interpreter } from '../support/goldenscript.ts';
 import { runScript } from '../support/goldenscript.ts';
 import { ROOT } from '../support/project-root.ts';
 
-const SEEDS_MAX = 25;
+/** Some violations show in only one of about forty seeds. */
+const SEEDS_MAX = 300;
+/** A search gives up after this many failures of another kind. */
+const OTHER_FAILURES_MAX = 10;
+const SEARCH_TIMEOUT_MS = 1_800_000;
 const MINUTES = 0.25;
 const CALM_MS = 2000;
 
@@ -160,6 +169,68 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-22', ...PREDICATES, seed: 3 },
 ];
 
+const STALE_READ = /^G[\w-]+-realtime: /m;
+const ANOMALY = /^NOT strictly serializable$/m;
+/** In runs with both `bank` and a recorded history, either check can be the first to fail. */
+const ANOMALY_OR_BANK = /^NOT strictly serializable$|^bank: /m;
+const FEED_GAP = /^a feed from \d+ to \d+ delivered |after a feed had resolved/;
+const NO_SERIAL_ORDER = /^predicates: no serial order/;
+/** The failure that each broken rule must cause. */
+const VIOLATIONS: Partial<Record<Rule, RegExp>> = {
+  'BACKUP-1': /has a hole after/,
+  'CLOCK-2': STALE_READ,
+  'CLOCK-4': /above the limit that the wall clocks allow/,
+  'CLOCK-5': STALE_READ,
+  'COORD-1': /^lease \d+ ended at .* had promised/,
+  'COORD-2': /has a row of an ended lease/,
+  'COORD-3': /^a fenced write committed .* outside its grant/,
+  'ENGINE-5': /store different MVCC versions/,
+  'ETCD-1': /^the response to /,
+  'FEED-1': FEED_GAP,
+  'FEED-2': FEED_GAP,
+  'FEED-3': /before it was published/,
+  'FEED-4': FEED_GAP,
+  'FEED-5': FEED_GAP,
+  'FEED-6': /above the protection at|^a protected feed failed/,
+  'FEED-7': /^row feed: the schema version/,
+  'FEED-8': FEED_GAP,
+  'SLOT-1': /^slot \w+ at \S+ sent\n/,
+  'SUB-1': /^the subscriber('s balances differ| has)/,
+  'LEASE-1': /transferred locks require an empty lock table|^queues: /,
+  'LEASE-2': STALE_READ,
+  'LEASE-3': /^bank: /,
+  'LEASE-4': STALE_READ,
+  'NODE-1': /was committed in term .* is not in the log/,
+  'RANGE-1': /^pairs: one snapshot read/,
+  'RANGE-2': /^bank: /,
+  'RANGE-3': /^bank: /,
+  'RANGE-5': /part of the data is not available/,
+  'TXN-1': STALE_READ,
+  'TXN-2': ANOMALY_OR_BANK,
+  'TXN-3': ANOMALY_OR_BANK,
+  'TXN-4': ANOMALY_OR_BANK,
+  'TXN-5': STALE_READ,
+  'TXN-6': /^queues: /,
+  'TXN-7': ANOMALY_OR_BANK,
+  'TXN-8': ANOMALY_OR_BANK,
+  'TXN-9': STALE_READ,
+  'TXN-10': /^batches: batch \d+ has/,
+  'TXN-11': /^G1a: |^bank: /m,
+  'TXN-12': /^batches: batch \d+ has/,
+  'TXN-13': ANOMALY,
+  'TXN-15': /pipelined statements finished out of order|^pipelining: /,
+  'TXN-16': ANOMALY,
+  'TXN-17': ANOMALY_OR_BANK,
+  'TXN-18': /^foreign-keys: .* which does not exist/,
+  'TXN-19': /^historical-reads: /,
+  'TXN-20 old row': NO_SERIAL_ORDER,
+  'TXN-20 in flight': NO_SERIAL_ORDER,
+  'TXN-20 used column': NO_SERIAL_ORDER,
+  'TXN-21': NO_SERIAL_ORDER,
+  'TXN-21 nextval': /drew a different value from a sequence/,
+  'TXN-22': NO_SERIAL_ORDER,
+};
+
 /** For each rule, a script of test/golden/txn and an output line that appears only when the rule is broken. */
 const STORIES: readonly (readonly [Rule, string, string])[] = [
   ['RANGE-2', 'split', 'ann -> A: prepare apple = 0, unless apple changed after t4'],
@@ -195,45 +266,45 @@ async function retold(script: string, rule: Rule): Promise<string> {
   return runScript(script, run, TXN_SCRIPTS).catch((error: unknown) => String(error));
 }
 
-/** Returns the first seed that fails with the rule broken, or undefined if none does. */
-async function find({
-  rule,
-  workloads,
-  faults,
-  reshapes = [],
-  thinkMs = THINK_MIN_MS,
-  minutes = MINUTES,
-  nodes,
-  settings,
-  seed,
-}: Attack): Promise<number | undefined> {
-  for (let at = seed; at < seed + SEEDS_MAX; at++) {
-    const made = workloads.flatMap((name) => WORKLOADS[name]?.() ?? []);
-    const options = {
-      seed: at,
-      thinkMs,
-      minutes,
-      calmMs: CALM_MS,
-      workloads: made,
-      faults,
-      reshapes,
-      nodes,
-      settings,
-      hasFeeds: /^(FEED|SLOT)/.test(rule),
-      hasBackups: rule.startsWith('BACKUP'),
-    };
-    const { failure } = await withBroken(rule, () => simulate(options));
-    if (failure !== undefined) return at;
+/** Workloads keep state, so each run needs new options. */
+function optionsOf(attack: Attack, seed: number): SimulationOptions {
+  const { rule, workloads, faults, reshapes = [], nodes, settings } = attack;
+  return {
+    seed,
+    thinkMs: attack.thinkMs ?? THINK_MIN_MS,
+    minutes: attack.minutes ?? MINUTES,
+    calmMs: CALM_MS,
+    workloads: workloads.flatMap((name) => WORKLOADS[name]?.() ?? []),
+    faults,
+    reshapes,
+    nodes,
+    settings,
+    hasFeeds: /^(FEED|SLOT)/.test(rule),
+    hasBackups: rule.startsWith('BACKUP'),
+  };
+}
+
+async function expectViolation(attack: Attack): Promise<void> {
+  const { rule, seed: first } = attack;
+  const violation = must(VIOLATIONS[rule], `add the violation of ${rule} to VIOLATIONS`);
+  const others: string[] = [];
+  for (let seed = first; seed < first + SEEDS_MAX; seed++) {
+    const { failure } = await withBroken(rule, () => simulate(optionsOf(attack, seed)));
+    if (failure === undefined) continue;
+    const control = await simulate(optionsOf(attack, seed));
+    expect(control.failure, `seed ${seed} fails with ${rule} intact`).toBeUndefined();
+    if (violation.test(failure)) {
+      if (seed > first) console.log(`The search for ${rule} is faster with seed: ${seed}`);
+      return;
+    }
+    others.push(`seed ${seed}: ${failure.split('\n')[0]}`);
+    if (others.length === OTHER_FAILURES_MAX) break;
   }
-  return undefined;
+  expect.fail([`no seed breaks ${rule} with ${violation}`, ...others].join('\n'));
 }
 
 describe('the simulator detects a broken protocol rule', () => {
-  it.each(ATTACKS)('$rule', async (attack) => {
-    const found = await find(attack);
-    if (process.env['SIM_TRACE'] !== undefined) console.log(attack.rule, found);
-    expect(found, `${attack.rule} survives ${SEEDS_MAX} seeds`).toBeDefined();
-  });
+  it.each(ATTACKS)('$rule', expectViolation, SEARCH_TIMEOUT_MS);
 
   it.each(STORIES)('%s, in scenario %s', async (rule, name, step) => {
     const script = readFileSync(path.join(ROOT, `test/golden/txn/${name}.txt`), 'utf8');
