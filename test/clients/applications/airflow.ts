@@ -64,10 +64,10 @@ async function drive(harness: Harness): Promise<void> {
     const expected = [runs.length, runs.length * TASKS.length];
     harness.check(`all ${runs.length} runs finished`, [await countFinished(), tasks], expected);
   };
+  const clear = (run = ''): Promise<unknown> => api('POST', `${run}/clear`, { dry_run: false });
   await awaitRuns();
-  await harness.measure('clear a run', (i) =>
-    api('POST', `${runs[i % runs.length]}/clear`, { dry_run: false }),
-  );
+  await harness.measure('clear a finished run', (i) => clear(runs[i % runs.length]));
+  await harness.measure('clear a run that may be running', (i) => clear(runs[i % runs.length]));
   await awaitRuns();
 }
 
