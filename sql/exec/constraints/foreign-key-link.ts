@@ -189,6 +189,24 @@ export class ForeignKeyLink implements ScanSite {
     return indexSpan(access.codec.prefix, access.codec.columns, bound, bound);
   }
 
+  /**
+   * Returns, for each foreign key column, the values with which a row can reference one of `referenced`. Returns
+   * undefined if several values of a column can reference the same key.
+   */
+  referencingValues(referenced: readonly Row[], ctx: ReadContext): Datum[][] | undefined {
+    if (!this.#toReferenced.every((each) => each.isExact)) return undefined;
+    return this.toOrdinals.map((ordinal, place) => {
+      const values: Datum[] = [];
+      for (const row of referenced) {
+        const value = row[ordinal] ?? null;
+        const converted =
+          value === null ? undefined : this.#toReferencing[place]?.apply(value, ctx);
+        if (converted !== undefined) values.push(converted);
+      }
+      return values;
+    });
+  }
+
   /** The secondary index used to find referencing rows. Undefined if the table rows are read directly. */
   get secondaryIndex(): IndexCodec | undefined {
     const { index, codec } = this.#access ?? {};

@@ -1,10 +1,12 @@
 /** What foreign keys, deferrable constraints and triggers need from their statement and session. */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { KvReads, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Datum, Row } from '../../types/datum.ts';
 import type { DeferredConstraints } from './deferred-constraints.ts';
+import type { ForeignKeyLink } from './foreign-key-link.ts';
 import type { ExecPorts } from '../operator.ts';
 import type { LockGuard } from '../tables/lock-guard.ts';
 import type { CompiledCheck } from '../tables/table-writer.ts';
@@ -22,6 +24,12 @@ export interface RelatedTables {
   countChanges(id: number, rows: number): void;
   /** Reports scans of the index with this OID, or sequential scans of the table with it. */
   countScans(oid: number, scans: number): void;
+  /** Returns the read filter of a search for the rows that reference one of `referenced`. */
+  referrerFilter(
+    link: ForeignKeyLink,
+    referenced: readonly Row[],
+    ctx: EvalContext,
+  ): ReadFilter | undefined;
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
   readonly triggers: TriggerHost;

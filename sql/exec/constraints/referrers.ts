@@ -11,7 +11,7 @@
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, isPartitioned, membersOf } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Row } from '../../types/datum.ts';
@@ -199,14 +199,14 @@ export class Referrers {
       const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
       const spans = usesIndex ? rows.map((row) => link.spanFor(row, ports.ctx)) : [codec.span];
       const isSecondary = usesIndex && link.secondaryIndex !== undefined;
-      const options = limit !== undefined && usesIndex && link.isCovered ? { limit } : {};
+      const options = this.#scanOptions(link, rows, limit);
       for (const span of distinct(spans)) {
         ports.tables.countScans((usesIndex ? link.indexOid : undefined) ?? link.from.id, 1);
         const cursor = ports.txn.scan(span, codec.fence, options);
         const counts = { read: 0, found: 0 };
         try {
           for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
-            for (const stored of isSecondary ? yield* this.#rowsOf(link, batch) : batch) {
+            for (const stored of isSecondary ? yield* this.#rowsOf(link, batch, options) : batch) {
               const row = codec.readRow(stored);
               const referenced = this.#referenceOf(holder, row);
               const isFound = referenced !== undefined && isWanted(referenced);
@@ -229,11 +229,23 @@ export class Referrers {
     return true;
   }
 
+  /** Unless its span holds only referencing rows, a scan has a read filter, so that other rows cause no conflict. */
+  #scanOptions(link: ForeignKeyLink, rows: readonly Row[], limit: 1 | undefined): ScanOptions {
+    if (rows.length > SEARCHES_MAX) return {};
+    if (link.isCovered) return limit === undefined ? {} : { limit };
+    const { tables, ctx } = this.#context.ports;
+    return { filter: tables.referrerFilter(link, rows, ctx) };
+  }
+
   /** Fetches the rows that index entries point to. */
-  *#rowsOf({ from }: ForeignKeyLink, entries: readonly KvRow[]): Steps<KvRow[]> {
+  *#rowsOf(
+    { from }: ForeignKeyLink,
+    entries: readonly KvRow[],
+    { filter }: ScanOptions,
+  ): Steps<KvRow[]> {
     const codec = codecOf(from);
     const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
-    const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence));
+    const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence, filter));
     return keys.flatMap((key, i) => {
       const value = values[i];
       return value === undefined ? [] : [{ key, value }];

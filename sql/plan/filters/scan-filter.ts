@@ -22,7 +22,7 @@ import {
 } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
-import type { Compiled } from '../../compile/frame.ts';
+import type { Compiled, ScalarFrame } from '../../compile/frame.ts';
 import type { Frame, Cutoff } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
@@ -122,6 +122,19 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     return ofGuard.ofRows(frame);
   };
   return { ofRows, ofColumns };
+}
+
+/** Returns the filter for the parameters of a frame, or undefined if it would match every row. */
+export type ParameterizedFilter = (frame: ScalarFrame) => ReadFilter | undefined;
+
+/** Plans the filter of a scan that is not part of a query plan. Its conditions must not fail. */
+export function planParameterizedFilter(scan: FilteredScan): ParameterizedFilter {
+  const template = templateOf(scan, false, NO_JOINS);
+  if (template.isEmpty) return () => undefined;
+  return (frame) => {
+    const parameters = template.parameters.map((each) => each(NO_ROW, frame));
+    return new ScanFilter(template, parameters);
+  };
 }
 
 /** A parameter that holds the values of one operand of a join. `join` is a position in `Frame.joinValues`. */

@@ -29,6 +29,7 @@ export function relatedWithoutSession(countScans: RelatedTables['countScans']): 
     forget: noSession,
     countChanges: noSession,
     countScans,
+    referrerFilter: noSession,
     checksOf: noSession,
     defaultOf: noSession,
     get triggers(): never {

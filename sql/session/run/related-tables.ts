@@ -9,6 +9,7 @@ import type { DeferredConstraints } from '../../exec/constraints/deferred-constr
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
+import { referrerFilter } from '../../plan/filters/referrer-filter.ts';
 import type { Datum } from '../../types/datum.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
 import { SessionLockGuard } from '../coord/session-lock-guard.ts';
@@ -39,6 +40,7 @@ export function relatedTables(
       if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);
     },
     countScans: (oid, scans) => scanCounts.add(oid, scans),
+    referrerFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),
       ...table.checks.map((check) => ({
