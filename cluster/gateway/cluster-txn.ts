@@ -12,11 +12,11 @@ import type { Cancellation } from '../../src/base/cancellation.ts';
 import { cancellationOf } from '../../src/base/cancellation.ts';
 import type { TxnId } from '../../src/base/ids.ts';
 import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
+import { eachMaybe, isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
 import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { spanHasAll } from '../../src/base/span.ts';
+import { spanContains, spanHasAll } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import type {
@@ -39,6 +39,7 @@ import type {
   TableFence,
   TxnStatement,
 } from '../../src/base/kv/kv-client.ts';
+import { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
 import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
@@ -680,7 +681,9 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.checkActive();
     if (!this.hasWrites) return this.#commitReadOnly();
     const ts = this.#readTs();
-    const committing = thenMaybe(ts, (readTs) => this.#commitWithDiskCheck(readTs));
+    const committing = thenMaybe(ts, (readTs) =>
+      thenMaybe(this.#endVoidClaims(readTs), () => this.#commitWithDiskCheck(readTs)),
+    );
     if (!isPromise(committing)) {
       this.#outcome = 'committed';
       this.#end();
@@ -702,6 +705,26 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
         throw error;
       },
     );
+  }
+
+  /** TXN-23: returns the reads of the queue claims that have lost their exemption to the read set. */
+  #endVoidClaims(readTs: Timestamp): MaybePromise<void> {
+    const scans = this.reads.skippingScans;
+    if (scans === undefined) return undefined;
+    const claims = CandidateReads.voidClaims(scans, (span) => this.#keysWrittenIn(span));
+    return eachMaybe(claims, (claim) => {
+      claim.isClaim = false;
+      const from = claim.firstTs ?? readTs;
+      if (from >= readTs) return undefined;
+      return this.revalidate(claim.unvalidated(), from, readTs).then((change) => {
+        if (change !== undefined) throw this.reads.conflictAt(change.key);
+      });
+    });
+  }
+
+  *#keysWrittenIn(span: Span): Iterable<Key> {
+    for (const { key } of this.#deferred.list) if (spanContains(span, key)) yield key;
+    for (const { key } of this.writes.iterate(span)) yield key;
   }
 
   #commitWithDiskCheck(readTs: Timestamp): MaybePromise<Timestamp> {

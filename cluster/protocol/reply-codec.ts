@@ -147,10 +147,13 @@ const REVALIDATED_FLAG = 1;
 const GATHER = 2;
 const WAITED = 4;
 
+const ROW_GRANTED = 1;
+const ROW_CHANGED = 2;
+
 function writeLocked(out: ByteWriter, reply: LockedReply): void {
   out.varint(reply.rows.length);
-  for (const { value, isGranted } of reply.rows) {
-    out.u8(isGranted ? 1 : 0);
+  for (const { value, isGranted, isChanged } of reply.rows) {
+    out.u8(isGranted ? ROW_GRANTED : isChanged === true ? ROW_CHANGED : 0);
     writeValue(out, value);
   }
   writeGrant(out, reply.grant);
@@ -166,8 +169,10 @@ function writeLocked(out: ByteWriter, reply: LockedReply): void {
 
 function readLocked(reader: ByteReader): LockedReply {
   const rows = readList(reader, (from) => {
-    const isGranted = from.u8() === 1;
-    return { value: readValue(from), isGranted };
+    const state = from.u8();
+    const value = readValue(from);
+    if (state === ROW_CHANGED) return { value, isGranted: false, isChanged: true };
+    return { value, isGranted: state === ROW_GRANTED };
   });
   const grant = readGrant(reader);
   const newestTs = readTs(reader);

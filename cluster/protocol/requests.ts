@@ -446,9 +446,15 @@ export interface PackedReply extends Pick<
   readonly kind: 'packed';
   readonly parts: readonly PackedPart[];
 }
+export interface LockedValue {
+  readonly value: Uint8Array | undefined;
+  readonly isGranted: boolean;
+  /** Set if SKIP LOCKED passed over a free row that is newer than the snapshot. Older releases do not send it. */
+  readonly isChanged?: boolean;
+}
 export interface LockedReply {
   readonly kind: 'locked';
-  readonly rows: readonly { readonly value: Uint8Array | undefined; readonly isGranted: boolean }[];
+  readonly rows: readonly LockedValue[];
   readonly grant: LockGrant;
   /** Timestamp of the newest version among the returned values and the schema fences that were checked. */
   readonly newestTs: Timestamp;

@@ -1,6 +1,8 @@
 /** The frame (sql/compile/frame.ts) in which plan nodes run. */
+import type { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
 import type { KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
 import type { LockTarget } from '../algebra/rel.ts';
+import type { ColumnId } from '../algebra/scalar.ts';
 import type { ScalarFrame } from '../compile/frame.ts';
 import { NO_MEMO, NO_ROW } from '../compile/frame.ts';
 import { internalError } from '../errors/sql-error.ts';
@@ -17,6 +19,8 @@ export interface Frame extends ScalarFrame {
   readonly cutoff?: Cutoff;
   /** The values of the joins above that narrow the reads of scans below. */
   readonly joinValues?: readonly JoinValues[] | undefined;
+  /** Set for the nodes below SKIP LOCKED. `keyColumns` identifies the scans whose rows may be skipped. */
+  readonly skipping?: { readonly keyColumns: readonly ColumnId[]; readonly reads: CandidateReads };
 }
 
 /** The cutoff of one execution of a sort (filters/cutoff.ts). */
@@ -25,6 +29,11 @@ export interface Cutoff {
   readonly sort: object;
   /** The values of the sort keys. They are set at most once. */
   last: Row | undefined;
+}
+
+/** Returns where the scan with this key column records its reads, if it finds candidates for SKIP LOCKED. */
+export function candidatesOf({ skipping }: Frame, keyColumn: ColumnId): CandidateReads | undefined {
+  return skipping?.keyColumns.includes(keyColumn) === true ? skipping.reads : undefined;
 }
 
 export function txnOf({ execution }: Frame): KvTxn {

@@ -128,6 +128,8 @@ interface Needs {
   readonly limitOf?: ((frame: Frame) => number) | undefined;
   readonly goal?: RowGoal | undefined;
   readonly cutoff?: CutoffRequest | undefined;
+  /** For a sort below SKIP LOCKED, its cutoff. The lock records it, because only the rows that it takes count. */
+  readonly lockCutoff?: CutoffRequest | undefined;
 }
 
 interface PlanSummary {
@@ -593,8 +595,8 @@ export class PlanBuilder {
   // -- order and limits -------------------------------------------------------------------------------------------
 
   #sort(rel: SortRel, needs: Needs): PlanNode {
-    const ofRun = needs.goal?.isExact === true ? needs.goal.at : undefined;
-    const limitOf = Number.isFinite(needs.limit) ? () => needs.limit : ofRun;
+    if (needs.lockCutoff !== undefined) return this.#sorted(rel, needs, needs.lockCutoff);
+    const limitOf = exactLimitOf(needs);
     const cutoff = limitOf && requestCutoff(rel.keys);
     const node = this.#sorted(rel, needs, cutoff);
     if (limitOf === undefined || cutoff?.sort.isUsed !== true) return node;
@@ -715,15 +717,16 @@ export class PlanBuilder {
     const limit = isSkipping(rel) ? Infinity : needs.limit;
     const contention = { skipped: 0 };
     const goal = isSkipping(rel) ? candidatesGoal(needs.goal, contention) : needs.goal;
-    const input = this.#build(rel.input, {
-      ...needs,
-      columns,
-      limit,
-      goal,
-      cutoff: undefined,
-    });
+    const most = exactLimitOf(needs);
+    const hasFirstRows = isSkipping(rel) && rel.input.kind === 'sort' && most !== undefined;
+    const lockCutoff = hasFirstRows ? requestCutoff(rel.input.keys) : undefined;
+    const below = { ...needs, columns, limit, goal, cutoff: undefined, lockCutoff };
+    const input = this.#build(rel.input, below);
     const { limitOf = () => needs.limit } = needs;
-    return buildLock(rel, input, this.env(input.columns), limitOf, contention);
+    const env = this.env(input.columns);
+    const hasCutoff = lockCutoff?.sort.isUsed === true;
+    const node = buildLock(rel, input, env, limitOf, { contention, hasCutoff });
+    return hasCutoff ? withCutoff(node, lockCutoff, env, must(most)) : node;
   }
 
   /**
@@ -753,6 +756,12 @@ export class PlanBuilder {
     this.found.scans.length = kept;
     return undefined;
   }
+}
+
+/** Returns a function for the most rows that the parent reads, if that is known before the first row. */
+function exactLimitOf({ limit, goal }: Needs): ((frame: Frame) => number) | undefined {
+  if (Number.isFinite(limit)) return () => limit;
+  return goal?.isExact === true ? goal.at : undefined;
 }
 
 /**

@@ -202,13 +202,13 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
       await expect(asRead()).rejects.toMatchObject({ code: 'snapshot_moved' });
       const accepts = (_: number, value: Uint8Array): boolean => text(value) !== 'done';
       const found = await txn.lockSkipLocked(keys, NONE, { strength: 'update', limit: 2, accepts });
-      expect(found).toEqual({ taken: [2, 3], tried: 4 });
+      expect(found).toEqual({ taken: [2, 3], skipped: [0], tried: 4 });
       const rest = await begin(kv).lockSkipLocked(keys, NONE, {
         strength: 'update',
         limit: Infinity,
         accepts: () => true,
       });
-      expect(rest).toEqual({ taken: [1, 4], tried: 5 });
+      expect(rest).toEqual({ taken: [1, 4], skipped: [0, 2, 3], tried: 5 });
       await put(kv, ['b', 'again']);
       await txn.put(k('c'), bytes('mine'), NONE);
       await txn.commit();

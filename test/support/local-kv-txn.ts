@@ -10,6 +10,7 @@ import { unpacked } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
 import {
   isExistenceCheck,
+  KEY_MIN,
   keyAfter,
   pointSpan,
   existenceCheckOf,
@@ -39,6 +40,7 @@ import type {
 import type { LockGroup } from '../../src/base/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../src/base/kv/lock-queue.ts';
 import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
 import { KvError, ReadConflict, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
 import type { FilteredRead, ReadFilter } from '../../src/base/kv/read-filter.ts';
@@ -76,6 +78,11 @@ export interface LocalStore {
   onWait(key: string, waiter: LockOwner, holders: readonly LockOwner[]): void;
 }
 
+/** A SKIP LOCKED scan is one entry with an empty span, which stands for its `candidates`. */
+interface Read extends FilteredRead {
+  readonly candidates?: CandidateReads;
+}
+
 export class LocalTxn implements SessionTxn, LockOwner {
   readonly order: number;
   readonly group: LockGroup | undefined;
@@ -87,7 +94,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   /** The schema version with which writes were planned, by table id. */
   #planned = new Map<number, number>();
   #undo: Undo[] = [];
-  #reads: FilteredRead[] = [];
+  #reads: Read[] = [];
   /** The reads that `forgetReads` must not remove. */
   readonly #keptChecks = new Set<Span>();
   /** Each statement with the length of `#reads` when it began. */
@@ -133,8 +140,43 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#statements.push({ from: this.#reads.length, statement });
   }
 
-  #conflictOn(read: Span, to: Timestamp): ReadConflict {
-    const at = this.#reads.indexOf(read);
+  #addRead({ start, end }: Span, filter: ReadFilter | undefined): void {
+    const candidates = filter?.candidates;
+    if (candidates === undefined) {
+      this.#reads.push({ start, end, filter });
+      return;
+    }
+    candidates.add({ start, end }, filter);
+    if (this.#reads.some((read) => read.candidates === candidates)) return;
+    this.#reads.push({ start: KEY_MIN, end: KEY_MIN, candidates });
+  }
+
+  /** Returns the first read that has changed, and its position in `#reads`. */
+  #firstChanged(from: Timestamp, to: Timestamp): readonly [Span, number] | undefined {
+    for (const [at, entry] of this.#reads.entries()) {
+      const reads = entry.candidates?.toValidate() ?? [entry];
+      const changed = reads.find((read) => this.#hasChanged(read, from, to));
+      if (changed !== undefined) return [changed, at];
+    }
+    return undefined;
+  }
+
+  #endVoidClaims(): void {
+    const scans = this.#reads.flatMap(({ candidates }) => candidates ?? []);
+    const writtenIn = (span: Span): Key[] =>
+      [...this.#buffer.entries()]
+        .map(([key]) => key as Key)
+        .filter((key) => spanContains(span, key));
+    for (const claim of CandidateReads.voidClaims(scans, writtenIn)) {
+      claim.isClaim = false;
+      const to = this.#snapshot();
+      if (claim.unvalidated().some((read) => this.#hasChanged(read, claim.firstTs ?? to, to))) {
+        throw new ReadConflict();
+      }
+    }
+  }
+
+  #conflictOn([read, at]: readonly [Span, number], to: Timestamp): ReadConflict {
     return new ReadConflict(
       this.#kv.changedKey(read, this.#snapshot(), to) ?? read.start,
       this.#statements.findLast(({ from }) => from <= at)?.statement,
@@ -251,9 +293,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
       const last = rows.at(-1);
       isDone = rows.length < batchRows && left > 0;
       batchRows = Math.min(batchRows * 4, this.#kv.batchRows);
-      if (last === undefined || isDone) this.#reads.push({ ...rest, filter });
-      else if (reverse) this.#reads.push({ start: last.key, end: rest.end, filter });
-      else this.#reads.push({ start: rest.start, end: keyAfter(last.key), filter });
+      if (last === undefined || isDone) this.#addRead(rest, filter);
+      else if (reverse) this.#addRead({ start: last.key, end: rest.end }, filter);
+      else this.#addRead({ start: rest.start, end: keyAfter(last.key) }, filter);
       if (last !== undefined) from = reverse ? last.key : keyAfter(last.key);
       return rows.length === 0 ? undefined : rows;
     };
@@ -297,30 +339,32 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#kv.answer(() => {
       this.#touch(table, TS_MAX);
       const taken: number[] = [];
+      const skipped: number[] = [];
       let tried = 0;
       for (; tried < keys.length && taken.length < limit; tried++) {
         const key = keys[tried] as Key;
         const mark = this.#unlocks.length;
-        if (!this.#tryLock(key, strength)) continue;
-        const value = this.#newest(key, TS_MAX);
-        if (value === undefined || accepts?.(tried, value) === false) {
-          while (this.#unlocks.length > mark) this.#unlocks.pop()?.();
+        if (!this.#tryLock(key, strength)) {
+          skipped.push(tried);
           continue;
         }
-        if ((this.#kv.read(key, TS_MAX)?.ts ?? 0) > this.#snapshot()) {
-          if (accepts === undefined) {
-            while (this.#unlocks.length > mark) this.#unlocks.pop()?.();
-            throw new KvError(
-              'snapshot_moved',
-              'another transaction changed a row that SKIP LOCKED selected',
-            );
-          }
-          this.#moveSnapshot();
+        const value = this.#newest(key, TS_MAX);
+        const isChanged = (this.#kv.read(key, TS_MAX)?.ts ?? 0) > this.#snapshot();
+        const isUnknown = isChanged && accepts === undefined;
+        const isWanted = !isUnknown && value !== undefined && accepts?.(tried, value) !== false;
+        if (!isWanted) while (this.#unlocks.length > mark) this.#unlocks.pop()?.();
+        if (isUnknown) {
+          throw new KvError(
+            'snapshot_moved',
+            'another transaction changed a row that SKIP LOCKED selected',
+          );
         }
+        if (isChanged) this.#moveSnapshot();
+        if (!isWanted) continue;
         this.#reads.push(pointSpan(key));
         taken.push(tried);
       }
-      return { taken, tried };
+      return { taken, skipped, tried };
     });
   }
 
@@ -382,8 +426,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   rollbackTo(mark: KvMark): void {
     this.#dropWrites(mark);
-    for (const read of this.#reads.splice(mark.readCount))
+    for (const read of this.#reads.splice(mark.readCount)) {
+      read.candidates?.dropFilters();
       this.#reads.push(read.filter === undefined ? read : { start: read.start, end: read.end });
+    }
     while (this.#unlocks.length > mark.lockCount) this.#unlocks.pop()?.();
   }
 
@@ -467,9 +513,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const from = this.#snapshot();
     let staysOpen = false;
     try {
-      for (const span of this.#reads) {
-        if (this.#hasChanged(span, from, TS_MAX)) throw this.#conflictOn(span, TS_MAX);
-      }
+      this.#endVoidClaims();
+      const changed = this.#firstChanged(from, TS_MAX);
+      if (changed !== undefined) throw this.#conflictOn(changed, TS_MAX);
       for (const tableId of this.#tables) {
         const planned = this.#fences.has(tableId) ? undefined : this.#planned.get(tableId);
         const isOld = planned !== undefined && planned !== this.#kv.fenceAt(tableId, TS_MAX);
@@ -517,7 +563,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #get(k: Key, table: TableFence | undefined, filter?: ReadFilter): Uint8Array | undefined {
     const ts = this.#snapshot();
     this.#touch(table, ts);
-    this.#reads.push({ ...pointSpan(k), filter });
+    this.#addRead(pointSpan(k), filter);
     return this.#newest(k, ts);
   }
 
@@ -654,11 +700,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
         'a transaction that has exported its snapshot cannot advance to a newer snapshot';
       throw new KvError('conflict', message);
     }
-    for (let i = 0; i < this.#reads.length; i++) {
-      const span = this.#reads[i];
-      if (span === undefined || !this.#hasChanged(span, from, to)) continue;
-      if (i >= this.#lastMark) throw new KvError('snapshot_moved', 'the statement has to restart');
-      throw this.#conflictOn(span, to);
+    const changed = this.#firstChanged(from, to);
+    if (changed !== undefined) {
+      if (changed[1] < this.#lastMark) throw this.#conflictOn(changed, to);
+      throw new KvError('snapshot_moved', 'the statement has to restart');
     }
     for (const tableId of this.#tables) {
       if (this.#fences.has(tableId) || tableId === fresh) continue;

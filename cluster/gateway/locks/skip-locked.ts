@@ -3,8 +3,8 @@
  * locked. One request covers all consecutive keys in a range, and the leader stops once it has locked enough rows.
  *
  * A row that has changed since the snapshot is not locked at first. In a job queue, another worker has usually finished
- * it already. Only if the new value still qualifies does the snapshot advance (TXN-13), and the request is repeated
- * from that row on.
+ * it already. The result depends on the new value either way, so the snapshot advances (TXN-13). If the row still
+ * qualifies, the request is repeated from that row on.
  */
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { reached } from '../../../src/base/sim-hooks/probe.ts';
@@ -14,7 +14,7 @@ import type { SkipLockedOptions, SkipLockedResult } from '../../../src/base/kv/k
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
-import type { LockGrant, LockedReply } from '../../protocol/requests.ts';
+import type { LockedReply } from '../../protocol/requests.ts';
 
 /** The operations that `lockFreeRows` needs from the transaction. */
 export interface SkipLockedPorts {
@@ -24,8 +24,8 @@ export interface SkipLockedPorts {
     descriptor: RangeDescriptor,
     wanted: { readonly keys: readonly Key[]; readonly limitRows: number },
   ): MaybePromise<LockedReply | undefined>;
-  keepGrant(grant: LockGrant, range: RangeDescriptor): void;
-  moveSnapshot(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void>;
+  /** Records the grant, and advances the snapshot if the reply has a newer row. */
+  onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void>;
   /** Releases locks that the last reply granted on rows that do not qualify. */
   giveBack(keys: readonly Key[]): void;
   /** Returns the transaction's own write of the key: null for a deletion, undefined if there is none. */
@@ -41,6 +41,7 @@ export async function lockFreeRows(
   { limit, accepts }: SkipLockedOptions,
 ): Promise<SkipLockedResult> {
   const taken: number[] = [];
+  const skipped: number[] = [];
   let tried = 0;
   while (tried < keys.length && taken.length < limit) {
     const descriptor = ports.router.find(keys[tried] as Key);
@@ -55,23 +56,24 @@ export async function lockFreeRows(
     const from = tried;
     const chosen = choose(ports, here, reply, (i, value) => accepts?.(from + i, value) ?? true);
     ports.giveBack(chosen.unwanted);
+    tried += chosen.tried;
+    if (chosen.isStale) reached('lock: a row chosen by SKIP LOCKED had changed');
+    // At a newer snapshot, the leader would not report that the remaining candidates have changed.
+    const hasMore = tried < keys.length && taken.length + chosen.taken.length < limit;
+    if (accepts === undefined && hasMore && (chosen.isStale || chosen.hasChanged)) {
+      throw new KvError(
+        'snapshot_moved',
+        'another transaction changed a row that SKIP LOCKED selected',
+      );
+    }
+    await ports.onLocked(descriptor, reply);
     for (const i of chosen.taken) {
       ports.onRow(here[i] as Key, reply.rows[i]?.value);
       taken.push(from + i);
     }
-    tried += chosen.tried;
-    if (!chosen.isStale) ports.keepGrant(reply.grant, descriptor);
-    else {
-      reached('lock: a row chosen by SKIP LOCKED had changed');
-      if (accepts === undefined)
-        throw new KvError(
-          'snapshot_moved',
-          'another transaction changed a row that SKIP LOCKED selected',
-        );
-      await ports.moveSnapshot(descriptor, reply);
-    }
+    for (const i of chosen.skipped) skipped.push(from + i);
   }
-  return { taken, tried };
+  return { taken, skipped, tried };
 }
 
 /** Returns the consecutive keys, starting at index `from`, that lie in the range. */
@@ -84,11 +86,14 @@ function keysIn(descriptor: RangeDescriptor, keys: readonly Key[], from: number)
 interface Chosen {
   /** Indexes of the keys that were locked and qualify. */
   readonly taken: readonly number[];
+  /** Indexes of the keys that another transaction has locked. */
+  readonly skipped: readonly number[];
   /** Keys that were locked but do not qualify. */
   readonly unwanted: readonly Key[];
   readonly tried: number;
   /** True if the selection stopped at a row that is unlocked and qualifies, but is newer than the snapshot. */
   readonly isStale: boolean;
+  readonly hasChanged: boolean;
 }
 
 function choose(
@@ -98,10 +103,11 @@ function choose(
   accepts: (index: number, value: Uint8Array) => boolean,
 ): Chosen {
   const taken: number[] = [];
+  const skipped: number[] = [];
   const unwanted: Key[] = [];
   let isStale = false;
   let tried = 0;
-  for (const [i, { value, isGranted }] of rows.entries()) {
+  for (const [i, { value, isGranted, isChanged }] of rows.entries()) {
     const key = keys[i] as Key;
     const own = isGranted ? ports.ownValue(key) : undefined;
     const newest = own === undefined ? value : (own ?? undefined);
@@ -110,6 +116,8 @@ function choose(
     if (!isStale) tried++;
     if (isWanted && isGranted) taken.push(i);
     else if (isGranted) unwanted.push(key);
+    else if (!isStale && value === undefined && isChanged !== true) skipped.push(i);
   }
-  return { taken, unwanted, tried, isStale };
+  const hasChanged = rows.some(({ isChanged }) => isChanged);
+  return { taken, skipped, unwanted, tried, isStale, hasChanged };
 }

@@ -314,8 +314,7 @@ export class TxnLocks {
         const skipping = { strength: options.strength, wait: 'skip', timeoutMs: 0 } as const;
         return this.#requestLocks(descriptor, { ...wanted, fences, options: skipping });
       },
-      keepGrant: (grant, range) => this.#keepGrant(grant, range),
-      moveSnapshot: (descriptor, reply) => this.#onLocked(descriptor, reply),
+      onLocked: (descriptor, reply) => this.#onLocked(descriptor, reply),
       giveBack: (unwanted) =>
         this.#txn.grants.giveBack(unwanted, this.#services.router, this.#txn.txnId),
       ownValue: (key) => (this.#txn.writes.isEmpty ? undefined : this.#txn.writes.get(key)),

@@ -8,16 +8,21 @@
  * that the transaction has not read.
  *
  * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge removes them all.
+ *
+ * The reads that find candidates for SKIP LOCKED are kept apart, and count as one read for each scan (TXN-23).
  */
+import { must } from '../../../src/base/assert.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import {
   hasPrefix,
   isExistenceCheck,
   keyAfter,
+  pointSpan,
   existenceCheckOf,
   spanContains,
   spanCovers,
 } from '../../../src/base/span.ts';
+import type { CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
 import { indexPrefixOf, tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import type { FilteredRead, ReadFilter } from '../../../src/base/kv/read-filter.ts';
@@ -35,11 +40,19 @@ const SPANS_MAX = 5000;
 const EXISTENCE_CHECKS_MAX = 50_000;
 /** Up to this many spans, duplicate point reads are found by a linear search. Beyond that, a set is used. */
 const FEW_SPANS = 16;
+/** Once the SKIP LOCKED scans of a transaction have this many reads together, further scans are ordinary reads. */
+const CANDIDATE_READS_MAX = 50_000;
 
 /** A span or an existence check, with the statement that read it first (`SessionTxn.beginStatement`). */
 interface Read extends Span {
   readonly statement: object | undefined;
   filter: ReadFilter | undefined;
+}
+
+interface SkippingScan {
+  /** The value of `ReadSet.count` before the scan's first read. */
+  at: number;
+  readonly statement: object | undefined;
 }
 
 export class ReadSet {
@@ -62,6 +75,9 @@ export class ReadSet {
   readonly #tables: number[] = [];
   /** The last read before the latest mark. It must not grow, or later reads would count as older than the mark. */
   #marked: Read | undefined;
+  #skipping: Map<CandidateReads, SkippingScan> | undefined;
+  /** The number of reads that the scans in `#skipping` have together. */
+  #candidateReads = 0;
 
   /** The number of recorded reads, which serves as a mark for `dropSince`. */
   get count(): number {
@@ -78,6 +94,10 @@ export class ReadSet {
     return this.#tables;
   }
 
+  get skippingScans(): readonly CandidateReads[] | undefined {
+    return this.#skipping && [...this.#skipping.keys()];
+  }
+
   addTable(tableId: number): void {
     if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
   }
@@ -87,6 +107,7 @@ export class ReadSet {
    * once, without a filter if the filters differ.
    */
   addPoint(key: Key, filter?: ReadFilter): void {
+    if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
       if (known.filter !== filter) known.filter = undefined;
@@ -108,7 +129,8 @@ export class ReadSet {
    * instead.
    */
   addPoints(keys: readonly Key[], filter?: ReadFilter): void {
-    if (this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS) {
+    const isSmall = this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS;
+    if (isSmall || filter?.candidates !== undefined) {
       for (const key of keys) this.addPoint(key, filter);
       return;
     }
@@ -147,6 +169,7 @@ export class ReadSet {
 
   addSpan(span: Span, filter?: ReadFilter): void {
     if (span.start >= span.end) return;
+    if (filter?.candidates !== undefined && this.#addCandidates(span, filter)) return;
     const last = this.#spans.at(-1);
     // A scan's next batch starts where the previous one ended, so extend that span.
     const { statement } = this;
@@ -159,9 +182,31 @@ export class ReadSet {
     this.#add({ start: span.start, end: span.end, statement, filter });
   }
 
+  /** Returns false if there is no room for the scan. */
+  #addCandidates(span: Span, filter: ReadFilter): boolean {
+    const candidates = must(filter.candidates);
+    if (this.#skipping?.has(candidates) !== true) {
+      if (this.#candidateReads >= CANDIDATE_READS_MAX) return false;
+      const scan = { at: this.#count++, statement: this.statement };
+      (this.#skipping ??= new Map()).set(candidates, scan);
+    }
+    const { size } = candidates;
+    candidates.add(span, filter);
+    this.#candidateReads += candidates.size - size;
+    return true;
+  }
+
+  #skippingSince(count: number): (readonly [CandidateReads, SkippingScan])[] {
+    return this.#skipping === undefined
+      ? []
+      : [...this.#skipping].filter(([, { at }]) => at >= count);
+  }
+
   /** Makes the reads after the mark `count` depend on their whole spans. */
   dropFiltersSince(count: number): void {
-    const from = Math.max(0, this.#spans.length - (this.#count - count));
+    const scans = this.#skippingSince(count);
+    for (const [candidates] of scans) candidates.dropFilters();
+    const from = Math.max(0, this.#spans.length - (this.#count - count - scans.length));
     for (const read of this.#spans.slice(from)) read.filter = undefined;
   }
 
@@ -171,8 +216,13 @@ export class ReadSet {
    */
   dropSince(count: number, within?: Span): void {
     if (count < this.#mergedAt) return;
-    const keep = this.#spans.length - (this.#count - count);
+    const scans = this.#skippingSince(count);
+    const keep = this.#spans.length - (this.#count - count - scans.length);
     this.#count = count;
+    for (const [candidates, scan] of scans) {
+      if (within !== undefined) scan.at = this.#count++;
+      else if (this.#skipping?.delete(candidates)) this.#candidateReads -= candidates.size;
+    }
     for (const span of this.#spans.splice(Math.max(0, keep))) {
       const isKept = this.#keptChecks?.has(span.start) === true && isExistenceCheck(span);
       if (!isKept && (within === undefined || spanCovers(within, span))) {
@@ -185,30 +235,39 @@ export class ReadSet {
   }
 
   has(key: Key): boolean {
-    return this.#spans.some((span) => spanContains(span, key));
+    return this.#all().some((span) => spanContains(span, key));
   }
 
   /** Returns the error for a conflict at `key`, which names the first statement that read it. */
   conflictAt(key: Key | undefined): ReadConflict {
+    const spans = this.#all();
     if (key === undefined) {
-      const tableIds = new Set(this.#spans.flatMap(({ start }) => tableIdOf(start) ?? []));
+      const tableIds = new Set(spans.flatMap(({ start }) => tableIdOf(start) ?? []));
       return new ReadConflict(undefined, undefined, undefined, [...tableIds]);
     }
     // A read with a filter may be unaffected by the change, so one without a filter is the more likely cause.
     const read =
-      this.#spans.find((span) => span.filter === undefined && spanContains(span, key)) ??
-      this.#spans.find((span) => spanContains(span, key)) ??
-      this.#spans.find(({ start }) => start === key);
+      spans.find((span) => span.filter === undefined && spanContains(span, key)) ??
+      spans.find((span) => spanContains(span, key)) ??
+      spans.find(({ start }) => start === key);
     return new ReadConflict(key, read?.statement, read);
   }
 
   spans(): readonly FilteredRead[] {
-    return this.#spans;
+    return this.#all();
+  }
+
+  #all(): readonly (FilteredRead & Pick<Read, 'statement'>)[] {
+    if (this.#skipping === undefined) return this.#spans;
+    const more = [...this.#skipping].flatMap(([candidates, { statement }]) =>
+      candidates.toValidate().map(({ start, end, filter }) => ({ start, end, statement, filter })),
+    );
+    return more.length === 0 ? this.#spans : [...this.#spans, ...more];
   }
 
   within(span: Span): FilteredRead[] {
     const found: FilteredRead[] = [];
-    for (const each of this.#spans) {
+    for (const each of this.#all()) {
       const part = filteredWithin(each, span);
       if (part !== undefined) found.push(part);
     }

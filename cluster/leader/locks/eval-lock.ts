@@ -33,6 +33,7 @@ import type {
   CheckGrantRequest,
   LockGrant,
   LockRequest,
+  LockedValue,
   RangeReply,
   ReleaseRequest,
   UnlockRequest,
@@ -334,7 +335,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (fence.ts > newestTs) newestTs = fence.ts;
   }
   const { mvcc, hlc } = replica.host;
-  const rows: { value: Uint8Array | undefined; isGranted: boolean }[] = [];
+  const rows: LockedValue[] = [];
   let bytes = 0;
   for (const key of job.keys) {
     if (job.skipped.has(key)) {
@@ -343,7 +344,9 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     }
     const newest = mvcc.newest(key);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
-    rows.push({ value: newest?.value, isGranted: !job.changed.has(key) });
+    if (job.changed.has(key))
+      rows.push({ value: newest?.value, isGranted: false, isChanged: true });
+    else rows.push({ value: newest?.value, isGranted: true });
     bytes += key.length + (newest?.value?.length ?? 0);
     if (request.isAhead === true && bytes > AHEAD_BYTES_MAX) return refuseNowait(job);
   }
@@ -447,7 +450,7 @@ function findBlockingCommit(job: LockJob): PendingCommit | undefined {
 }
 
 interface Found {
-  readonly rows: readonly { value: Uint8Array | undefined; isGranted: boolean }[];
+  readonly rows: readonly LockedValue[];
   readonly newestTs: Timestamp;
   readonly hlc: Timestamp;
   readonly isRevalidated: boolean;

@@ -36,7 +36,10 @@ import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
-export type RowSource = Pick<KvTxn, 'get' | 'getMany' | 'scan'>;
+export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan'> {
+  /** Receives the index entries that a scan has read. */
+  readonly noteEntries?: (entries: readonly KvRow[]) => void;
+}
 
 /** The index entries that a scan reads, in index order. */
 export type ScanAccess =
@@ -217,7 +220,9 @@ export class ScanOperator implements Operator {
 
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
     const entries = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#entries());
-    if (entries === undefined || this.#spec.isPrimary) return entries;
+    if (entries === undefined) return undefined;
+    if (this.#unfetched === undefined) this.#input.source.noteEntries?.(entries);
+    if (this.#spec.isPrimary) return entries;
     if (this.#unfetched === undefined) this.#entriesTs = this.#input.txn?.snapshotTs;
     const count = keysPerRequest(this.#spec.codec, entries.length);
     this.#unfetched = entries.length > count ? entries.slice(count) : undefined;
@@ -303,7 +308,7 @@ export class ScanOperator implements Operator {
     const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
     const values = yield* wait(this.#input.source.getMany(keys, codec.fence, this.#input.filter));
     const rows = presentRows(keys, values);
-    // SKIP LOCKED may advance the snapshot without validating its scan, so a candidate may be gone by now.
+    // A queue claim advances the snapshot without validating its scan, so a candidate may be gone by now.
     const isSameSnapshot = this.#entriesTs === this.#input.txn?.snapshotTs;
     if (rows.length < keys.length && isSameSnapshot)
       throw internalError('an index entry has no row');

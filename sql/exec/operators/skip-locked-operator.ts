@@ -2,9 +2,8 @@
  * SKIP LOCKED: locks the input rows that no other transaction has locked, and drops the rest.
  *
  * The rows that the scan finds are only candidates. What counts is the version of a row at the time it is locked. If it
- * has changed since it was read, `refresh` evaluates the conditions again. The scans of the locked tables are therefore
- * removed from the read set, and only the locked rows stay in it. Other transactions may lock and change the rest,
- * which is the purpose of SKIP LOCKED.
+ * has changed since it was read, `refresh` evaluates the conditions again. The scans of the locked tables stay in
+ * the read set without the skipped rows, and those of a queue claim are exempt (TXN-23, candidate-reads.ts).
  *
  * Each request offers extra candidates, because some may be locked already. It locks no more rows than the statement
  * consumes.
@@ -15,8 +14,13 @@
 import type { Key } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
-import type { SkipLockedOptions, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import type { CandidateOutcome, CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
+import type {
+  SkipLockedOptions,
+  SkipLockedResult,
+  KvTxn,
+  LockOptions,
+} from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
@@ -48,8 +52,12 @@ export interface SkipOptions {
   readonly txn: KvTxn;
   /** The number of rows that the statement will consume. */
   readonly limit: () => number;
-  /** Ids of the tables that are read only to find candidates for locking. These reads are dropped from the read set. */
-  readonly proposed: readonly number[];
+  /** Receives the reads of the scans whose rows may be skipped. */
+  readonly reads: CandidateReads;
+  /** Whether the locks exclude each other, as those of a queue claim do. */
+  readonly isExclusive: boolean;
+  /** Whether the filters of the scans exclude the rows after the limit. */
+  readonly hasCutoff: boolean;
   readonly contention: Contention;
   /** Positions of the row keys that together identify an input row. Empty if changed rows cannot be rechecked. */
   readonly keySlots: readonly number[];
@@ -83,8 +91,6 @@ export class SkipLockedOperator implements Operator {
   #batch: readonly Row[] = [];
   /** Position in `#batch` of the next candidate. */
   #at = 0;
-  /** The snapshot at which the first candidates were read. */
-  #firstTs: KvTxn['snapshotTs'];
   /** The rows that were returned after the snapshot had advanced. */
   #returned: RowKeySet | undefined;
 
@@ -96,11 +102,17 @@ export class SkipLockedOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    let left = this.#left ?? (yield* evaluating(this.#options.limit));
+    const { reads, isExclusive, hasCutoff, limit } = this.#options;
+    let left = this.#left ?? (yield* evaluating(limit));
+    if (this.#left === undefined) reads.isClaim = isExclusive && left < Infinity;
+    this.#left = left;
     while (left > 0) {
       if (this.#at >= this.#batch.length) {
         const batch = yield* this.#readCandidates();
-        if (batch === undefined) return undefined;
+        if (batch === undefined) {
+          this.#finish();
+          return undefined;
+        }
         this.#batch = batch;
         this.#at = 0;
       }
@@ -112,6 +124,7 @@ export class SkipLockedOperator implements Operator {
       this.#noteReturned(rows);
       left -= rows.length;
       this.#left = left;
+      reads.staysClaim = left === 0 && !hasCutoff;
       if (rows.length > 0) return rows;
     }
     return undefined;
@@ -123,9 +136,17 @@ export class SkipLockedOperator implements Operator {
     this.#returned?.close();
   }
 
+  /** A claim that finds nothing is an ordinary read, which must be valid at the current snapshot. */
+  #finish(): void {
+    const { txn, reads } = this.#options;
+    if (!reads.isClaim || reads.hasTaken) return;
+    if (txn.snapshotTs !== reads.firstTs) throw rowChanged();
+    reads.isClaim = false;
+  }
+
   #noteReturned(rows: Batch): void {
-    const { txn, keySlots } = this.#options;
-    if (txn.snapshotTs === this.#firstTs || keySlots.length === 0) return;
+    const { txn, keySlots, reads } = this.#options;
+    if (txn.snapshotTs === reads.firstTs || keySlots.length === 0) return;
     this.#returned ??= new RowKeySet(txn);
     for (const row of rows) this.#returned.add(this.#identityOf(row));
   }
@@ -135,11 +156,10 @@ export class SkipLockedOperator implements Operator {
   }
 
   *#readCandidates(): Steps<Batch | undefined> {
-    const { txn, proposed } = this.#options;
-    const before = { readCount: txn.readCount };
+    const { txn, reads } = this.#options;
+    reads.firstTs ??= txn.snapshotTs;
     const batch = yield* this.#input.next();
-    for (const tableId of proposed) txn.forgetReads(before, tableSpan(tableId));
-    this.#firstTs ??= txn.snapshotTs;
+    reads.firstTs ??= txn.snapshotTs;
     const returned = this.#returned;
     if (returned === undefined) return batch;
     return batch?.filter((row) => !returned.has(this.#identityOf(row)));
@@ -165,7 +185,7 @@ export class SkipLockedOperator implements Operator {
     { slot, codecAt, lock, strength, refresh }: SkipLockedTarget,
     limit: number,
   ): Steps<{ readonly rows: Batch; readonly tried: number }> {
-    const { txn } = this.#options;
+    const { txn, reads } = this.#options;
     const keys = rows.map((row) => row[slot] as Key);
     if (lock !== undefined) {
       yield* lockRowsAt(txn, [...new Set(keys)].sort(), codecAt, lock);
@@ -183,6 +203,9 @@ export class SkipLockedOperator implements Operator {
     const locked: Batch = [];
     let tried = 0;
     while (tried < keys.length && locked.length < limit) {
+      // The snapshot of a claim moves without validating the candidates, and these cannot be rechecked.
+      if (refresh === undefined && reads.isClaim && txn.snapshotTs !== reads.firstTs)
+        throw rowChanged();
       const from = tried;
       const asked = keys.slice(from, endOfTable(keys, codecAt, from));
       const options: SkipLockedOptions = {
@@ -190,16 +213,37 @@ export class SkipLockedOperator implements Operator {
         limit: limit - locked.length,
         accepts: refresh && ((i, value) => accepts(from + i, value)),
       };
-      const free = yield* wait(txn.lockSkipLocked(asked, codecAt(must(asked[0])).fence, options));
-      if (unknown.length > 0)
-        throw new KvError(
-          'snapshot_moved',
-          'another transaction changed a row that SKIP LOCKED selected',
-        );
+      let free: SkipLockedResult;
+      try {
+        if (refresh !== undefined) reads.asked = asked;
+        free = yield* wait(txn.lockSkipLocked(asked, codecAt(must(asked[0])).fence, options));
+      } finally {
+        reads.asked = [];
+      }
+      if (unknown.length > 0) throw rowChanged();
+      noteOutcomes(reads, asked, free);
       for (const i of free.taken) locked.push(must(newest[from + i]));
       tried += free.tried;
       if (free.tried < asked.length) break;
     }
     return { rows: locked, tried };
   }
+}
+
+function noteOutcomes(
+  reads: CandidateReads,
+  keys: readonly Key[],
+  { taken, skipped, tried }: SkipLockedResult,
+): void {
+  const outcomes = new Array<CandidateOutcome>(tried).fill('changed');
+  for (const i of taken) outcomes[i] = 'taken';
+  for (const i of skipped) outcomes[i] = 'skipped';
+  for (const [i, outcome] of outcomes.entries()) reads.noteOutcome(must(keys[i]), outcome);
+}
+
+function rowChanged(): KvError {
+  return new KvError(
+    'snapshot_moved',
+    'another transaction changed a row that SKIP LOCKED selected',
+  );
 }

@@ -4,25 +4,23 @@
  * evaluated again: their result stays valid while their input columns are unchanged. In all other cases a changed row
  * restarts the statement.
  */
+import { CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
+import { excludes } from '../../../src/base/kv/lock-strength.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { LockRel, LockTarget, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import {
-  columnsIn,
-  freeColumns,
-  mayWait,
-  relsIn,
-  someInRel,
-  someScalar,
-} from '../../algebra/walk.ts';
+import { columnsIn, freeColumns, mayWait, relsIn } from '../../algebra/walk.ts';
 import { must } from '../../../src/base/assert.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import { LockOperator } from '../../exec/operators/scan-operators.ts';
-import type { Contention, SkipLockedTarget } from '../../exec/operators/skip-locked-operator.ts';
+import type {
+  Contention,
+  SkipLockedTarget,
+  SkipOptions,
+} from '../../exec/operators/skip-locked-operator.ts';
 import { SkipLockedOperator } from '../../exec/operators/skip-locked-operator.ts';
 import { codecsOf, decodeInParentLayout } from '../../exec/tables/partition-routes.ts';
-import { isParent, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { Compiled } from '../../compile/frame.ts';
@@ -49,6 +47,7 @@ export function isSkipping({ targets }: LockRel): boolean {
 export function addLockColumns(rel: LockRel, columns: Set<ColumnId>): void {
   for (const { keyColumn } of rel.targets) columns.add(keyColumn.id);
   if (!isSkipping(rel)) return;
+  if (rel.input.kind === 'sort') for (const { expr } of rel.input.keys) columnsIn(expr, columns);
   const { again = [], given = [] } = conditionsOf(rel.input) ?? {};
   for (const condition of again) columnsIn(condition, columns);
   for (const id of [...given, ...keyColumnsOf(rel)]) columns.add(id);
@@ -75,16 +74,18 @@ export function candidatesGoal(
   return { rows: goal.rows + SPARE_CANDIDATES, at, isExact: false };
 }
 
+type Skipping = Pick<SkipOptions, 'contention' | 'hasCutoff'>;
+
 /** Builds the Lock Rows node. `limitOf` returns how many rows the statement will consume. */
 export function buildLock(
   rel: LockRel,
   input: PlanNode,
   env: RowEnv,
   limitOf: (frame: Frame) => number,
-  contention: Contention,
+  skipping: Skipping,
 ): PlanNode {
   const open = isSkipping(rel)
-    ? openSkipping(rel, input, env, limitOf, contention)
+    ? openSkipping(rel, input, env, limitOf, skipping)
     : openWaiting(rel, input, env, limitOf);
   return {
     columns: input.columns,
@@ -125,7 +126,7 @@ function openSkipping(
   input: PlanNode,
   env: RowEnv,
   limitOf: (frame: Frame) => number,
-  contention: Contention,
+  { contention, hasCutoff }: Skipping,
 ): PlanNode['open'] {
   // A lock returns no commit timestamp, so a changed row whose revision is used cannot be rechecked.
   const hasRevision = scansOf(rel).some(({ revisionColumn }) => {
@@ -136,7 +137,9 @@ function openSkipping(
   const condition = again.length === 0 ? undefined : env.compile(and(again));
   const givenSlots = given.flatMap((id) => env.slotOf(id) ?? []);
   const slots = rel.targets.map((target) => skipSlot(rel, target, env));
-  const proposed = candidateOnlyTables(rel);
+  const skipping = rel.targets.filter((target) => target.isSkipping);
+  const keyColumns = skipping.map(({ keyColumn }) => keyColumn.id);
+  const isExclusive = skipping.every(({ strength }) => excludes(strength, 'share'));
   const keySlots = keyColumnsOf(rel).map((id) => must(env.slotOf(id)));
   return (frame) => {
     const targets = slots.map(({ target, slot, columns, codecAt }): SkipLockedTarget => ({
@@ -148,9 +151,13 @@ function openSkipping(
     }));
     // Targets whose locks may wait come last, so that they are locked only for rows that will be returned.
     targets.sort((a, b) => Number(a.lock !== undefined) - Number(b.lock !== undefined));
-    return new SkipLockedOperator(input.open(frame), targets, {
+    const reads = new CandidateReads();
+    const candidates = input.open({ ...frame, skipping: { keyColumns, reads } });
+    return new SkipLockedOperator(candidates, targets, {
       txn: txnOf(frame),
-      proposed,
+      reads,
+      isExclusive,
+      hasCutoff,
       contention,
       keySlots,
       limit: () => limitOf(frame),
@@ -199,30 +206,6 @@ function scansOf(rel: Rel): ScanRel[] {
   return relsIn(rel).filter((each) => each.kind === 'scan');
 }
 
-/**
- * Returns the tables that are scanned only to find candidates for SKIP LOCKED. The transaction can drop those scans
- * from its read set.
- */
-function candidateOnlyTables(rel: LockRel): number[] {
-  // A routine may read any table.
-  if (someInRel(rel, callsRoutine)) return [];
-  const locked = new Set<ColumnId>();
-  for (const { isSkipping: skips, keyColumn } of rel.targets) if (skips) locked.add(keyColumn.id);
-  const others = new Set<number>();
-  const proposed = new Set<number>();
-  for (const scan of scansOf(rel)) {
-    for (const table of tablesOf(scan)) {
-      // The read of a parent table confirms its set of children, so it must stay in the read set.
-      (locked.has(scan.keyColumn.id) && !isParent(table) ? proposed : others).add(table.id);
-    }
-  }
-  return [...proposed].filter((id) => !others.has(id));
-}
-
-function callsRoutine(scalar: Scalar): boolean {
-  return someScalar(scalar, (each) => each.kind === 'call' && each.fn.routine !== undefined);
-}
-
 interface Conditions {
   /** Conditions that can be evaluated again from the row alone. */
   readonly again: readonly Scalar[];
@@ -238,8 +221,11 @@ function conditionsOf(rel: Rel): Conditions | undefined {
     case 'scan':
       // Row security policies may hide the new version of the row, and no condition may be evaluated on a hidden row.
       return rel.guard === undefined ? { again: [], given: [] } : undefined;
-    case 'sort':
-      return conditionsOf(rel.input);
+    case 'sort': {
+      // A row whose sort keys have changed may no longer be among the first.
+      const given = rel.keys.flatMap(({ expr }) => [...columnsIn(expr)]);
+      return together(conditionsOf(rel.input), { again: [], given });
+    }
     case 'filter':
       return together(conditionsOf(rel.input), conditionsIn(rel.condition));
     case 'join': {

@@ -12,6 +12,7 @@ import { columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import { usesRevision } from '../../binder/revision-column.ts';
 import { predicateIn, type RowEnv } from '../../compile/row-env.ts';
+import { candidateRevisions } from '../../exec/operators/candidate-source.ts';
 import type { RevisionSource } from '../../exec/operators/revision-operator.ts';
 import { RevisionOperator, withRevisions } from '../../exec/operators/revision-operator.ts';
 import { FilterOperator } from '../../exec/operators/row-operators.ts';
@@ -20,7 +21,7 @@ import { FILTER_FRACTION } from '../../optimize/estimate.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { Row } from '../../types/datum.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
-import { txnOf, type Frame } from '../frame.ts';
+import { candidatesOf, txnOf, type Frame } from '../frame.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
 import { readRevision, requireRevisions } from '../row-revision.ts';
 import { goalBelow } from '../row-goal.ts';
@@ -69,7 +70,9 @@ export function buildRevisionScan(
     const { execution } = frame;
     requireRevisions(execution);
     const { reads = txnOf(frame) } = sourceAt(scan, execution) ?? execution;
-    return { reads, codecAt, keySlot };
+    const candidates = candidatesOf(frame, scan.keyColumn.id);
+    if (candidates === undefined) return { reads, codecAt, keySlot };
+    return { reads: candidateRevisions(reads, txnOf(frame), candidates), codecAt, keySlot };
   };
   const { point, lookUps }: Partial<PlanNode> = how.mayWait ? {} : input;
   return {

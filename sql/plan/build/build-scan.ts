@@ -40,7 +40,7 @@ import type { Access, CompiledAccess } from '../scans/compile-access.ts';
 import { compileCountedAccess } from '../scans/counted-access.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
-import { lockOptionsOf, txnOf } from '../frame.ts';
+import { candidatesOf, lockOptionsOf, txnOf } from '../frame.ts';
 import { planDistributedScan } from '../fragments/distribute-scan.ts';
 import type { Reduction } from '../fragments/fragment.ts';
 import type { PlanNode } from '../plan-node.ts';
@@ -60,6 +60,7 @@ import type { ScanFilters } from '../filters/scan-filter.ts';
 import { NO_FILTERS, planScanFilters } from '../filters/scan-filter.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { MANY_ROWS, goalOfFiltered, mayUseIndexLater } from '../row-goal.ts';
+import { candidateSource } from '../../exec/operators/candidate-source.ts';
 import { CountedOperator } from '../../exec/operators/counted-operator.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
 
@@ -265,6 +266,7 @@ interface CompiledScan {
   readonly filters: ScanFilters;
   readonly length: ScanLength;
   readonly time: ScanTime;
+  readonly keyColumn: ColumnId;
   readonly limit: number;
   /** The goal for the rows read, before any filter. */
   readonly goal: RowGoal | undefined;
@@ -343,6 +345,7 @@ function compileScan(
     conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
     length: { rows: isLong ? path.rows : 0 },
     time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
+    keyColumn: scan.keyColumn.id,
     limit,
     goal,
     lock: needs.lock,
@@ -441,12 +444,17 @@ export function sourceAt(
 }
 
 function sourceOf(
-  { spec, time }: Pick<CompiledScan, 'spec' | 'time'>,
-  { execution, memo }: Frame,
+  { spec, time, keyColumn }: Pick<CompiledScan, 'spec' | 'time' | 'keyColumn'>,
+  frame: Frame,
 ): RowSource {
+  const { execution, memo } = frame;
   const { txn, kv, signal } = execution;
   const { openSystemRows, reads = txn } = sourceAt(time, execution) ?? execution;
-  if (!isSystemRelation(spec.codec.table)) return reads ?? new LatestSource(kv, signal);
+  if (!isSystemRelation(spec.codec.table)) {
+    if (reads === undefined) return new LatestSource(kv, signal);
+    const candidates = candidatesOf(frame, keyColumn);
+    return candidates === undefined ? reads : candidateSource(reads, spec.codec, candidates);
+  }
   // All scans of system catalogs at this timestamp share one source.
   let rows = memo.get(openSystemRows) as RowSource | undefined;
   if (rows === undefined) memo.set(openSystemRows, (rows = openSystemRows()));
@@ -457,7 +465,7 @@ function sourceOf(
 const LOOKUP_KEYS_MAX = 256;
 
 function* lookUpPoints(
-  { access, spec, time, predicate, filters }: CompiledScan,
+  { access, spec, time, keyColumn, predicate, filters }: CompiledScan,
   frames: readonly Frame[],
 ): Steps<readonly (() => readonly Row[])[]> {
   const keys: (readonly Key[])[] = [];
@@ -473,7 +481,7 @@ function* lookUpPoints(
   }
   const [first] = frames;
   if (first === undefined) return [];
-  const source = sourceOf({ spec, time }, first);
+  const source = sourceOf({ spec, time, keyColumn }, first);
   const fetched = yield* fetchPoints(spec, source, keys, filters.ofColumns(first));
   const { tally } = first.execution;
   if (tally !== undefined) for (const rows of fetched) tally.rows += rows.length;

@@ -115,11 +115,12 @@ export class TemporaryTxn implements SessionTxn {
     const reads = this.#txn.view();
     const state = this.#store.rows.state();
     return {
-      get: (key, table) => (isTemporaryTable(table) ? valueIn(state, key) : reads.get(key, table)),
-      getMany: (keys, table) =>
+      get: (key, table, filter) =>
+        isTemporaryTable(table) ? valueIn(state, key) : reads.get(key, table, filter),
+      getMany: (keys, table, filter) =>
         isTemporaryTable(table)
           ? keys.map((key) => valueIn(state, key))
-          : reads.getMany(keys, table),
+          : reads.getMany(keys, table, filter),
       getVersions: (keys, table) =>
         isTemporaryTable(table)
           ? keys.map((key) => valueIn(state, key)).map((value) => value && { value, ts: undefined })
@@ -147,7 +148,7 @@ export class TemporaryTxn implements SessionTxn {
       const value = this.#store.rows.get(must(keys[tried]));
       if (value !== undefined && options.accepts?.(tried, value) !== false) taken.push(tried);
     }
-    return { taken, tried };
+    return { taken, skipped: [], tried };
   }
 
   put(key: Key, value: Uint8Array, table: Fence): MaybePromise<void> {

@@ -161,6 +161,8 @@ export interface SkipLockedOptions {
 export interface SkipLockedResult {
   /** Positions, in the request's keys, of the keys that were locked. */
   readonly taken: readonly number[];
+  /** Positions of the keys that another transaction had locked. */
+  readonly skipped: readonly number[];
   /** Number of keys examined before the limit was reached. */
   readonly tried: number;
 }
@@ -302,8 +304,8 @@ export interface KvTxn {
    * Implements `SKIP LOCKED`: goes through the keys in order, locks those that no other transaction has locked, and
    * reads their newest values. It waits only for transactions whose commit is being decided.
    *
-   * The snapshot advances, and the call can fail, as with `lock`. It also throws `snapshot_moved` if a row has changed
-   * and `options.accepts` is undefined.
+   * The snapshot advances past every change to a row that was not skipped, and the call can fail, as with `lock`. It
+   * also throws `snapshot_moved` if a row has changed and `options.accepts` is undefined.
    */
   lockSkipLocked(
     keys: readonly Key[],

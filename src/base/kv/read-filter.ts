@@ -8,6 +8,7 @@ import { isBroken } from '../sim-hooks/mutant.ts';
 import { reached } from '../sim-hooks/probe.ts';
 import type { Key, Span } from '../span.ts';
 import { readOutside, readWithin } from '../span.ts';
+import type { CandidateReads } from './candidate-reads.ts';
 
 export interface ReadFilter {
   /**
@@ -20,6 +21,8 @@ export interface ReadFilter {
    * that matches fewer rows, but never one that matches more.
    */
   encode(): Uint8Array | undefined;
+  /** Set if the read finds candidates for SKIP LOCKED. The transaction then records it there. */
+  readonly candidates?: CandidateReads;
 }
 
 export interface ReservedRows {

@@ -66,6 +66,7 @@ export const RULES = [
   'TXN-21',
   'TXN-21 nextval',
   'TXN-22',
+  'TXN-23',
 ] as const;
 export type Rule = (typeof RULES)[number];
 
