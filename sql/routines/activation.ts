@@ -4,6 +4,7 @@
  */
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
+import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
 import type { ScalarFrame } from '../compile/frame.ts';
 import { frameOf } from '../compile/frame.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -56,6 +57,7 @@ export class ActiveHandler implements OpenConstruct {
 
 /** Variable values smaller than this size are not charged to the memory budget. */
 const COUNTED_BYTES = 16_384;
+const BEYOND_LATIN1 = /[\u0100-\uffff]/;
 
 export class Activation {
   readonly host: RoutineHost;
@@ -87,6 +89,8 @@ export class Activation {
   #memory: MemoryCharge | undefined;
   /** Bytes charged to the memory budget, by slot. */
   #chargedBytes: number[] | undefined;
+  /** By slot, the length of the last text that `#isFoundWide` has checked. */
+  #checkedLengths: number[] | undefined;
   /** By slot, the array elements that only this variable references. They may be modified in place. */
   #ownedElements: (Datum[] | undefined)[] | undefined;
   /** The error last re-raised by a bare RAISE. It already has its context, so none is added. */
@@ -143,10 +147,29 @@ export class Activation {
 
   #count(slot: number, value: Datum): void {
     const bytes = this.host.bytesOf(value);
+    if (bytes < COUNTED_BYTES) return;
+    this.#chargeUpTo(slot, bytes);
+    if (typeof value === 'string' && this.#isFoundWide(slot, value))
+      this.#chargeUpTo(slot, 2 * bytes);
+  }
+
+  #chargeUpTo(slot: number, bytes: number): void {
     const before = this.#chargedBytes?.[slot] ?? 0;
-    if (bytes < COUNTED_BYTES || bytes <= before) return;
-    (this.#chargedBytes ??= [])[slot] = bytes;
+    if (bytes <= before) return;
     (this.#memory ??= this.host.newMemoryCharge()).add(bytes - before);
+    (this.#chargedBytes ??= [])[slot] = bytes;
+  }
+
+  /**
+   * Checks whether V8 needs two bytes per character of the text. The check copies a concatenated string, so a variable
+   * that grows by appending is checked only each time that it has grown by a quarter.
+   */
+  #isFoundWide(slot: number, text: string): boolean {
+    const { length } = text;
+    const checked = (this.#checkedLengths ??= [])[slot] ?? 0;
+    if (length > checked && length < checked * 1.25) return false;
+    this.#checkedLengths[slot] = length;
+    return heapHasRoomFor(2 * length) && BEYOND_LATIN1.test(text);
   }
 
   /**

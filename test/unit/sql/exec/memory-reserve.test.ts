@@ -93,3 +93,12 @@ it('lets one statement of an ordinary role use the whole budget, and no more', a
   expect(await outcomeOf(session, hold(BUDGET - MIB))).toBe('ok');
   expect(await outcomeOf(session, hold(BUDGET + MIB / 2))).toBe('53200');
 });
+
+it('charges two bytes per character for a variable with text beyond Latin-1', async () => {
+  const session = await (await start()).as('SET ROLE app');
+  const assign = (...characters: string[]): string =>
+    `DO $$ DECLARE v text; BEGIN ${characters.map((each) => `v := repeat('${each}', ${20 * MIB});`).join(' ')} END $$`;
+  expect(await outcomeOf(session, assign('é'))).toBe('ok');
+  expect(await outcomeOf(session, assign('語'))).toBe('53200');
+  expect(await outcomeOf(session, assign('e', '語'))).toBe('53200');
+});
