@@ -67,6 +67,8 @@ export interface ScanRel {
   readonly guard?: Scalar | undefined;
   /** Set if the current user may not read all rows of the table itself, or if policies apply to the scan. */
   readonly restriction?: RowRestriction | undefined;
+  /** Ids of partial indexes that the planner may use, because their predicates are proven before the scan is opened. */
+  readonly provenIndexes?: ReadonlySet<number>;
   /** The latest known statistics of the table. Set by the optimizer. */
   readonly statistics?: TableStatistics | undefined;
   /**

@@ -4,13 +4,13 @@
  * only if the query's conditions imply its predicate.
  */
 import { must } from '../../src/base/assert.ts';
+import { implies } from '../algebra/implication.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import { rewriteScalar } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import type { ColumnDescriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { conjunctsOf } from './conditions.ts';
 import { foldScalar } from '../compile/fold.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
@@ -61,6 +61,12 @@ function within(scan: ScanRel, { scalar, target }: BoundOverRow): Scalar {
   return foldScalar(moved, FOLD_CONTEXT);
 }
 
+/** Returns the predicate of a partial index over the scan's columns, or undefined for any other index. */
+export function predicateOf(scan: ScanRel, index: IndexDescriptor): Scalar | undefined {
+  const condition = index.where === undefined ? undefined : termsOf(scan.table, index).condition;
+  return condition && within(scan, condition);
+}
+
 /** A scan extended with virtual columns, and the index redefined as a plain index over them. */
 export interface VirtualIndex {
   readonly scan: ScanRel;
@@ -78,11 +84,10 @@ export function virtualIndexFor(
   index: IndexDescriptor,
   conjuncts: readonly Scalar[],
 ): VirtualIndex | undefined {
-  const { condition, expressions } = termsOf(scan.table, index);
-  if (condition !== undefined) {
-    const needed = conjunctsOf(within(scan, condition));
-    if (!needed.every((each) => isImplied(each, conjuncts))) return undefined;
-  }
+  const predicate =
+    scan.provenIndexes?.has(index.id) === true ? undefined : predicateOf(scan, index);
+  if (predicate !== undefined && !implies(conjuncts, predicate)) return undefined;
+  const { expressions } = termsOf(scan.table, index);
   const columns = [...scan.columns];
   const descriptors: ColumnDescriptor[] = [...scan.table.columns];
   const made = new Map<string, Scalar>();
@@ -113,22 +118,4 @@ export function virtualIndexFor(
     index: { ...index, columns: keys },
     replace: (scalar) => rewriteScalar(scalar, (part) => made.get(scalarKey(part))),
   };
-}
-
-const COMPARISONS: ReadonlySet<string> = new Set(['=', '<', '<=', '>', '>=', '<>', '~~']);
-
-/**
- * Returns true if the conditions imply `needed`. Either they contain it verbatim, or it is `x IS NOT NULL` and one of
- * them rejects a NULL `x`.
- */
-function isImplied(needed: Scalar, conjuncts: readonly Scalar[]): boolean {
-  const key = scalarKey(needed);
-  if (conjuncts.some((conjunct) => scalarKey(conjunct) === key)) return true;
-  if (needed.kind !== 'is null' || !needed.negated) return false;
-  const operand = scalarKey(needed.operand);
-  return conjuncts.some((conjunct) => {
-    if (conjunct.kind === 'in') return !conjunct.negated && scalarKey(conjunct.operand) === operand;
-    if (conjunct.kind !== 'binary' || !COMPARISONS.has(conjunct.operator.symbol)) return false;
-    return [conjunct.left, conjunct.right].some((side) => scalarKey(side) === operand);
-  });
 }

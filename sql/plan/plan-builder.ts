@@ -65,7 +65,8 @@ import { buildProjectSet } from './build/build-project-set.ts';
 import { buildInput, buildKeyed } from './build/build-keyed.ts';
 import { withAdaptiveCache } from './build/adaptive-cache.ts';
 import { buildRevisionScan, needsRevision } from './build/build-revision.ts';
-import type { ScanNode } from './build/build-scan.ts';
+import type { ScanNeeds, ScanNode } from './build/build-scan.ts';
+import { buildPartialIndexScans } from './build/partial-index-scans.ts';
 import type { SharedPlan } from './build/build-shared.ts';
 import { buildRecursion, buildWorking } from './build/build-recursion.ts';
 import { buildShared, buildWith } from './build/build-shared.ts';
@@ -340,7 +341,11 @@ export class PlanBuilder {
       const site = isCovered ? advisor : new IndexAdvisor(scan, conditions);
       site.tables++;
       const isMeasured = this.#parts.instruments !== undefined;
-      const node = buildScan(scan, conditions, wanted, { makeEnv, watched, site, isMeasured });
+      const build = (each: ScanRel, its: ScanNeeds): ScanNode =>
+        buildScan(each, conditions, its, { makeEnv, watched, site, isMeasured });
+      const node =
+        buildPartialIndexScans(scan, conditions, wanted, { build, makeEnv, watched }) ??
+        build(scan, wanted);
       this.found.scans.push(node);
       return node;
     };

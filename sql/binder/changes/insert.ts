@@ -1,5 +1,6 @@
 /** Binds INSERT: target columns, source rows, defaults and ON CONFLICT. */
 import { must } from '../../../src/base/assert.ts';
+import { implies } from '../../algebra/implication.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { ConflictRule, InsertChange } from '../../algebra/change.ts';
 import type { Rel, RelColumn } from '../../algebra/rel.ts';
@@ -445,7 +446,8 @@ function arbitersOf(
       const needed = where === undefined ? [] : conditionsOf(parseExpression(where));
       const isSame =
         columns.length === wanted.size && columns.every((c) => wanted.has(keyOfColumn(table, c)));
-      return isSame && needed.every((condition) => given.has(condition));
+      if (!isSame || needed.every((condition) => given.has(condition))) return isSame;
+      return target.where !== undefined && isImplied(ctx, changed, target.where, must(where));
     };
     const late = deferrable.find((index) => !isExclusion(index) && isWanted(index));
     if (late !== undefined) throw noArbiter(table, late);
@@ -456,6 +458,25 @@ function arbitersOf(
       'there is no unique or exclusion constraint matching the ON CONFLICT specification',
     );
   };
+}
+
+/** Checks whether the condition of a conflict target implies the stored predicate of an index. */
+function isImplied(
+  ctx: BindContext,
+  changed: ChangeTarget,
+  given: Expr,
+  predicate: string,
+): boolean {
+  const { tables, columns } = changed;
+  const binder = new ExpressionBinder(ctx, new Scope({ tables, columns }).in('index predicates'));
+  const condition = binder.condition(given, 'WHERE');
+  try {
+    return implies([condition], binder.condition(parseExpression(predicate), 'WHERE'));
+  } catch (error) {
+    // The predicate may name objects that this statement cannot see.
+    if (error instanceof SqlError) return false;
+    throw error;
+  }
 }
 
 function noArbiter({ schema, name: table }: TableDescriptor, { name }: IndexDescriptor): SqlError {
