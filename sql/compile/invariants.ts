@@ -6,7 +6,7 @@
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
 import type { Datum } from '../types/datum.ts';
-import { isStringCategory } from '../types/type-registry.ts';
+import { isVariableSize } from '../types/datum-size.ts';
 import { isUnknown } from '../types/sql-type.ts';
 import type { Compiled } from './frame.ts';
 import { hasOwnMemo } from './frame.ts';
@@ -36,23 +36,34 @@ export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefine
   return found;
 }
 
+/** Stable functions that parse or print their arguments. Like casts, they depend only on settings that define formats. */
+const CONVERSIONS: ReadonlySet<string> = new Set(
+  `to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery to_tsvector unaccent to_char to_date to_timestamp
+  to_number concat concat_ws format array_to_string to_json to_jsonb json_build_array json_build_object
+  jsonb_build_array jsonb_build_object`.split(/\s+/),
+);
+
 /**
- * Checks whether a node's own value can differ between rows. A stable function counts as varying, because
+ * Checks whether a node's own value can differ between rows. Other stable functions count as varying, because
  * `current_setting` must see what `set_config` did for an earlier row.
  */
 function isVarying(scalar: Scalar): boolean {
   if (scalar.kind === 'call') {
-    return scalar.fn.volatility !== 'immutable' || mayWait({ ...scalar, args: [] });
+    const { volatility, name } = scalar.fn;
+    const isFixed =
+      volatility === 'immutable' || (volatility === 'stable' && CONVERSIONS.has(name));
+    return !isFixed || mayWait({ ...scalar, args: [] });
   }
   return scalar.kind === 'column' || scalar.kind === 'subquery' || scalar.kind === 'tested';
 }
 
+/** Any work on a value of variable size counts, because a parameter's value may be long. */
 function isCostly(scalar: Scalar): boolean {
-  if (scalar.kind === 'binary') return costlyCallOf(scalar) !== undefined;
-  if (scalar.kind !== 'cast') return scalar.kind === 'call';
-  const { type } = scalar.operand;
-  const isParsed = isUnknown(type) || isStringCategory(type);
-  return !scalar.cast.isRelabel && (isParsed || type.element !== undefined);
+  if (scalar.kind === 'call' || costlyCallOf(scalar) !== undefined) return true;
+  const isRelabel = scalar.kind === 'collate' || (scalar.kind === 'cast' && scalar.cast.isRelabel);
+  const operands = isRelabel ? [] : operandsOf(scalar);
+  const isLong = ({ type }: Scalar): boolean => isUnknown(type) || isVariableSize(type);
+  return operands.length > 0 && (isLong(scalar) || operands.some(isLong));
 }
 
 export function oncePerExecution(compiled: Compiled): Compiled {

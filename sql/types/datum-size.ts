@@ -7,6 +7,8 @@ import { typeLength } from './type-registry.ts';
 const ROW_BYTES = 48;
 /** Arrays with more elements than this have their size cached, because a join or a loop may ask for it once per row. */
 const SHORT_ARRAY_LENGTH = 256;
+/** The same limit if the elements have parts of their own, as in a multirange. */
+const SHORT_NESTED_LENGTH = 16;
 
 const SHORT_NUMBER_MAX = 10n ** 64n;
 const SHORT_NUMBER_MIN = -SHORT_NUMBER_MAX;
@@ -48,7 +50,10 @@ function extraDigits({ unscaled, scale }: Decimal): number {
 
 function elementsBytes(elements: Row): number {
   const { length } = elements;
-  if (length <= SHORT_ARRAY_LENGTH) return rowBytes(elements);
+  if (length <= SHORT_NESTED_LENGTH) return rowBytes(elements);
+  const [first = null] = elements;
+  const isNested = typeof first === 'object' && first !== null && 'elements' in first;
+  if (length <= SHORT_ARRAY_LENGTH && !isNested) return rowBytes(elements);
   const known = arraySizes.get(elements);
   // The length is compared because PL/pgSQL appends to its arrays in place.
   if (known?.length === length) return known.bytes;

@@ -12,6 +12,7 @@ import {
   pairOf,
   pairsOfHstore,
 } from '../../types/modules/hstore.ts';
+import { withRecentResults } from '../../types/recent-values.ts';
 import type { Pair } from '../../types/modules/hstore.ts';
 import { BOOL, JSONB, JSON_TYPE, RECORD, TEXT, fieldsOf, recordOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -27,8 +28,9 @@ import type { ReadContext } from '../../types/format-context.ts';
 
 type Texts = ArrayValue<string | null>;
 
-const mapOf = (store: string): ReadonlyMap<string | null, string | null> =>
-  new Map(pairsOfHstore(store));
+const mapOf = withRecentResults(
+  (store: string): ReadonlyMap<string | null, string | null> => new Map(pairsOfHstore(store)),
+);
 const valueAt = (store: string, key: string): string | null => mapOf(store).get(key) ?? null;
 const keysOf = (store: string): string[] => pairsOfHstore(store).map(([key]) => key);
 const valuesOf = (store: string): (string | null)[] =>

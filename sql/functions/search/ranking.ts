@@ -76,17 +76,27 @@ const NEAR = 100;
 /** For each query operand, the position list of each lexeme that it matches. */
 type Occurrences = readonly (readonly (readonly number[])[])[];
 
+/** A query is usually ranked against many documents. */
+const distinctWords = new WeakMap<Query, readonly Operand[]>();
+
+function distinctWordsOf(query: Query): readonly Operand[] {
+  let sorted = distinctWords.get(query);
+  if (sorted === undefined) {
+    const words = new Map(operandsIn(query).map((operand) => [operand.word, operand]));
+    sorted = [...words.values()].sort((a, b) => Buffer.compare(a.bytes, b.bytes));
+    distinctWords.set(query, sorted);
+  }
+  return sorted;
+}
+
 export function rankByFrequency(ranked: Ranked): number {
   const { vector, query, weights, normalization } = ranked;
   if (vector.length === 0) return 0;
-  const words = new Map(operandsIn(query).map((operand) => [operand.word, operand]));
-  const found = [...words.values()]
-    .sort((a, b) => Buffer.compare(a.bytes, b.bytes))
-    .map(({ bytes, isPrefix }) =>
-      findLexemes(vector, bytes, isPrefix).map(({ places }) => {
-        return places.length === 0 ? UNKNOWN_POSITIONS : places;
-      }),
-    );
+  const found = distinctWordsOf(query).map(({ bytes, isPrefix }) =>
+    findLexemes(vector, bytes, isPrefix).map(({ places }) => {
+      return places.length === 0 ? UNKNOWN_POSITIONS : places;
+    }),
+  );
   const needsAll = (query.kind === 'and' || query.kind === 'phrase') && found.length > 1;
   const plain = needsAll ? rankOfPairs(found, weights) : rankOfEach(found, weights);
   const rank = divisorsOf(ranked, Math.log2).reduce((value, by) => real(value / by), plain);

@@ -8,6 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { lowerCase } from '../../types/text/characters.ts';
 import { wordChecksum } from '../../types/search/tsquery-order.ts';
+import { withRecentResults } from '../../types/recent-values.ts';
 import { SearchSteps } from './search-steps.ts';
 import type { SettingsContext } from '../eval-context.ts';
 
@@ -76,8 +77,11 @@ function shareOf(common: number, one: number, other: number): number {
   return common === 0 ? 0 : Math.fround(common / (one + other - common));
 }
 
+const recentTrigramsOf = withRecentResults<string, ReadonlySet<number>>(trigramsOf);
+
 function similarity(a: string, b: string): number {
-  const [one, other] = [trigramsOf(a), trigramsOf(b)];
+  const [first, second] = [recentTrigramsOf(a), recentTrigramsOf(b)];
+  const [one, other] = first.size < second.size ? [first, second] : [second, first];
   let common = 0;
   for (const trigram of one) if (other.has(trigram)) common++;
   return shareOf(common, one.size, other.size);
@@ -89,7 +93,7 @@ function similarity(a: string, b: string): number {
  * that improves the score.
  */
 function wordSimilarity(sought: string, text: string, isStrict: boolean): number {
-  const wanted = trigramsOf(sought);
+  const wanted = recentTrigramsOf(sought);
   const steps = new SearchSteps('word_similarity');
   const all = trigramsByWord(text).flatMap((word) =>
     word.map((trigram, i) => {

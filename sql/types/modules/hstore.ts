@@ -7,6 +7,7 @@ import type { BinaryInput } from '../binary-input.ts';
 import type { ArrayValue, Datum } from '../datum.ts';
 import { ENUM_ARRAY_OID_OFFSET, HSTORE_OID } from '../enumeration.ts';
 import { parseJsonb } from '../json/jsonb-writer.ts';
+import { withRecentResults } from '../recent-values.ts';
 import type { SqlType } from '../sql-type.ts';
 import { moduleType } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
@@ -14,8 +15,10 @@ import { backslashEscaped, escaped } from '../text/escaping.ts';
 
 export type Pair = readonly [key: string, value: string | null];
 
+const parsedPairs = withRecentResults((text: string) => JSON.parse(text) as readonly Pair[]);
+
 export function pairsOfHstore(datum: Datum | undefined): readonly Pair[] {
-  return JSON.parse(datum as string) as readonly Pair[];
+  return parsedPairs(datum as string);
 }
 
 /** Builds an `hstore` datum. If a key is duplicated, the first pair wins. */

@@ -28,7 +28,12 @@ export function unpackIp(datum: Datum): IpAddress {
 }
 
 function ipOf(bytes: Uint8Array, bits: number): IpAddress {
-  const address = BigInt(`0x${Buffer.from(bytes).toString('hex')}`);
+  let address = 0n;
+  for (let at = 0; at < bytes.length; at += 4) {
+    let word = 0;
+    for (let i = at; i < at + 4; i++) word = word * 256 + (bytes[i] ?? 0);
+    address = at === 0 ? BigInt(word) : (address << 32n) | BigInt(word);
+  }
   return { width: bytes.length === 4 ? 32 : 128, address, bits };
 }
 

@@ -3,6 +3,7 @@
  * with its point count. A path starts with an is-closed byte and its point count.
  */
 import type { Datum } from '../datum.ts';
+import { withRecentResults } from '../recent-values.ts';
 
 export interface Point {
   readonly x: number;
@@ -26,7 +27,9 @@ export function packNumbers(numbers: readonly number[], head = 0): Buffer {
 export function numbersOf(datum: Datum): number[] {
   const { buffer, byteOffset, length } = datum as Uint8Array;
   const view = new DataView(buffer, byteOffset, length);
-  return Array.from({ length: length >> 3 }, (_, i) => view.getFloat64((length % 8) + i * 8));
+  const numbers: number[] = [];
+  for (let at = length % 8; at < length; at += 8) numbers.push(view.getFloat64(at));
+  return numbers;
 }
 
 export function pairsOf(numbers: readonly number[]): Point[] {
@@ -40,8 +43,10 @@ export function pairsOf(numbers: readonly number[]): Point[] {
  * its center.
  */
 export function pointsOf(datum: Datum): Point[] {
-  return pairsOf(numbersOf(datum));
+  return decodedPoints(datum as Uint8Array).slice();
 }
+
+const decodedPoints = withRecentResults((bytes: Uint8Array) => pairsOf(numbersOf(bytes)));
 
 export function pointOf(datum: Datum, place = 0): Point {
   return pointsOf(datum)[place] ?? { x: NaN, y: NaN };

@@ -1,14 +1,16 @@
 /**
  * Set operations on ranges and multiranges. Each operand is a sorted list of spans (see range.ts), so the operations
- * take linear time.
+ * take linear time at most. Leading spans that cannot matter are skipped by a binary search.
  */
+import { must } from '../../../src/base/assert.ts';
 import type { Bound, BoundOrder, Span } from './range.ts';
 
 type Spans = readonly Span[];
 
 export function intersection(order: BoundOrder, a: Spans, b: Spans): Span[] {
   const shared: Span[] = [];
-  let [i, j] = [0, 0];
+  if (a[0] === undefined || b[0] === undefined) return shared;
+  let [i, j] = [firstReaching(order, a, b[0].lower), firstReaching(order, b, a[0].lower)];
   for (let [x, y] = [a[i], b[j]]; x !== undefined && y !== undefined; [x, y] = [a[i], b[j]]) {
     const lower = order.compare(x.lower, y.lower) >= 0 ? x.lower : y.lower;
     const upper = order.compare(x.upper, y.upper) <= 0 ? x.upper : y.upper;
@@ -28,12 +30,23 @@ export function overlap(order: BoundOrder, a: Spans, b: Spans): boolean {
 }
 
 export function contains(order: BoundOrder, outer: Spans, inner: Spans): boolean {
-  let i = 0;
+  let i = inner[0] === undefined ? 0 : firstReaching(order, outer, inner[0].upper);
   return inner.every(({ lower, upper }) => {
     let around = outer[i];
     while (around !== undefined && order.compare(around.upper, upper) < 0) around = outer[++i];
     return around !== undefined && order.compare(around.lower, lower) <= 0;
   });
+}
+
+/** Returns the position of the first span that does not end before `bound`. */
+function firstReaching(order: BoundOrder, spans: Spans, bound: Bound): number {
+  let [low, high] = [0, spans.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (order.compare(must(spans[middle]).upper, bound) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 function complement(spans: Spans): Span[] {

@@ -59,9 +59,20 @@ export function rangeOf(span: Span | undefined): ArrayValue {
   return listArray([kind, lower.value, !lower.isInclusive, upper.value, upper.isInclusive]);
 }
 
+/** The spans of longer multiranges are cached, because a constant or a parameter is tested once for each row. */
+const FEW_SPANS = 4;
+const knownSpans = new WeakMap<ArrayValue['elements'], readonly Span[]>();
+
 export function spansOf(type: SqlType, datum: Datum): readonly Span[] {
   if (type.name === 'multirange') {
-    return (datum as ArrayValue).elements.map((range) => must(spanOf(range)));
+    const { elements } = datum as ArrayValue;
+    const isLong = elements.length > FEW_SPANS;
+    let spans = isLong ? knownSpans.get(elements) : undefined;
+    if (spans === undefined) {
+      spans = elements.map((range) => must(spanOf(range)));
+      if (isLong) knownSpans.set(elements, spans);
+    }
+    return spans;
   }
   const span = spanOf(datum);
   return span === undefined ? [] : [span];

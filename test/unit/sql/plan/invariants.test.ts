@@ -1,5 +1,5 @@
 /** Checks that a literal that depends on settings is parsed once per execution, not once per row. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Scalar } from '../../../../sql/algebra/scalar.ts';
 import { compileScalar } from '../../../../sql/compile/compile-scalar.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
@@ -10,6 +10,9 @@ import { resolveBinary } from '../../../../sql/functions/operators/operators.ts'
 import type { Execution } from '../../../../sql/plan/execution.ts';
 import { mustFindCast } from '../../../../sql/types/casts/casts.ts';
 import { BOOL, DATE, TEXT } from '../../../../sql/types/sql-type.ts';
+import { BoundOrder } from '../../../../sql/types/ranges/range.ts';
+import { withRecentResults } from '../../../../sql/types/recent-values.ts';
+import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 /** Compiles `day = $1::date` and counts the casts. */
 function comparison() {
@@ -50,5 +53,34 @@ describe('invariant parts of an expression', () => {
     const { run } = comparison();
     expect(run(pointFrame, '2000-01-01')).toEqual([true, false, false]);
     expect(run(pointFrame, '2000-01-03')).toEqual([false, false, true]);
+  });
+});
+
+describe('a long constant', () => {
+  const PARTS = 256;
+  const multirange = `{${Array.from({ length: PARTS }, (_, i) => `[${4 * i},${4 * i + 2})`).join()}}`;
+
+  it.each(['g <@ $1', 'int4range(g, g + 1) && $1', 'g <@ ($1 + $1)'])(
+    'multirange is combined once, and searched by bisection: %s',
+    async (condition) => {
+      const session = await makeHarness().open();
+      const query = `SELECT count(*) FROM generate_series(0, 999) g WHERE ${condition}`;
+      await linesOf(session, `PREPARE q (int4multirange) AS ${query}`);
+      const compare = vi.spyOn(BoundOrder.prototype, 'compare');
+      expect(await linesOf(session, `EXECUTE q ('${multirange}')`)).toEqual(['500']);
+      const { length } = compare.mock.calls;
+      compare.mockRestore();
+      expect(length).toBeGreaterThan(1000);
+      expect(length).toBeLessThan(30 * 1000);
+    },
+  );
+
+  it('is decoded once while the values of rows pass through the cache', () => {
+    const decode = vi.fn((text: string) => text.length);
+    const cached = withRecentResults(decode);
+    for (let row = 0; row < 10; row++) {
+      expect([cached('c'.repeat(100)), cached('r'.repeat(200 + row))]).toEqual([100, 200 + row]);
+    }
+    expect(decode).toHaveBeenCalledTimes(11);
   });
 });
