@@ -4,7 +4,7 @@ import { must } from '../../../../base/assert.ts';
 import type { SimClient } from '../../client.ts';
 import type { Result } from '../../collecting-sink.ts';
 import type { WorkloadContext } from '../../workload.ts';
-import type { Observation } from './serial-order.ts';
+import type { Observation } from './history.ts';
 import type { Statement } from './statements.ts';
 import { RELEASE, ROLLBACK_TO, SAVEPOINT, responseOf } from './statements.ts';
 

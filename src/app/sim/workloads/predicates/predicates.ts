@@ -1,7 +1,7 @@
 /**
  * A workload of transactions that read by predicate: filters, limits, joins, aggregates and subqueries over rows that
  * other transactions insert, delete and change. Clients record every response. At the end, a serial order of the
- * transactions must explain all responses and the final tables (serial-order.ts). A transaction that did not commit
+ * transactions must explain all responses and the final tables (history.ts). A transaction that did not commit
  * must also have read a state of that order.
  *
  * Each unknown outcome doubles the orders to search. After a few of them, every transaction that writes therefore also
@@ -16,8 +16,8 @@ import { PATTERNS, READ_TASKS, READ_TEAMS } from './blocks.ts';
 import { drawRead, drawWrite, randomBlock, readEverything } from './blocks.ts';
 import { oneOf } from './conditions.ts';
 import { MODELED_ERRORS, ObservedSession } from './observed-session.ts';
-import type { Observation, ObservedTxn } from './serial-order.ts';
-import { findViolation } from './serial-order.ts';
+import type { Observation, ObservedTxn } from './history.ts';
+import { findViolation } from './history.ts';
 import { SCHEMA, TASK_IDS, TEAMS } from './tables.ts';
 
 /** The number of unknown outcomes without a receipt after which receipts become mandatory. */
@@ -79,7 +79,7 @@ class Predicates implements Workload {
     const now = ++this.#time;
     const committed = this.#withReceipt.filter(({ begin }) => receipts.has(begin));
     const { observations } = session;
-    const violation = findViolation([
+    const violation = await findViolation([
       ...this.#history,
       ...committed.map((txn) => ({ ...txn, end: now })),
       { begin: now + 1, commit: now + 1, end: now + 1, hasEffect: false, observations },
