@@ -22,6 +22,7 @@ const TOO_SLOW = [
   'test/unit/sql/{introspection/system-catalog,parser/parse,replication/subscription-worker}.test.ts',
   'test/unit/sql/plan/{complexity,correlated,rows-read}.test.ts',
   'test/unit/sql/session/{access-matrix,privileges,restore}.test.ts',
+  'test/unit/sql-checker/oracle.test.ts',
   'test/unit/storage/{mvcc/live-size,mvcc/memtable,raftlog/raft-log-recovery}.test.ts',
   'test/unit/testing/{cluster,explore}.test.ts',
 ];

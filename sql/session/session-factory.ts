@@ -98,6 +98,8 @@ export interface SessionFactoryOptions {
   readonly callRunner?: CallRunner;
   /** The memory limit for all statements and sessions together. Without it, only `work_mem` bounds them. */
   readonly memory?: NodeMemory;
+  /** The size of the plan cache. With 0, every statement is planned, and none takes a single-row route. */
+  readonly plansMax?: number;
   /** Settings whose values this node determines, such as its connection limit and its port. */
   readonly serverSettings?: ReadonlyMap<string, string>;
 }
@@ -161,7 +163,7 @@ export class SqlSessionFactory implements SessionFactory {
     this.#databases = new NodeDatabases((catalogCache, databases) => ({
       databases,
       catalogCache,
-      plans: new PlanCache(catalogCache, cacheMemory),
+      plans: new PlanCache(catalogCache, cacheMemory, this.#options.plansMax),
       pointTexts: new PointTexts(),
       unnamed: new UnnamedStatements(cacheMemory),
       sequences: new SequenceAllocator({

@@ -52,6 +52,8 @@ const parts = [
   'test/data-files',
   'test/fuzz',
   'test/screens',
+  'test/soak',
+  'test/sql-checker',
   'test/support',
 ];
 const sources = parts.map((dir) => path.join(root, dir));

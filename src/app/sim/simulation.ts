@@ -58,6 +58,8 @@ export interface SimulationOptions {
   readonly settings?: Partial<NodeSettings> | undefined;
   /** The number of row locks after which a transaction gets span locks. Overrides the random choice. */
   readonly rowLocks?: number | undefined;
+  /** Gives all nodes the same wall clock, unless a fault changes it. */
+  readonly hasExactClocks?: boolean | undefined;
   /** Whether feeds run beside the workloads. By default they do in some of the runs with random workloads. */
   readonly hasFeeds?: boolean | undefined;
   /** Whether backups and restores run beside the workloads, with the same default. */
@@ -208,10 +210,11 @@ class Simulation {
       deferAfterWaits: drawDeferring(options.seed),
       quietAfterMs: QUIESCE_AFTER_MS[options.seed % QUIESCE_AFTER_MS.length] ?? 0,
     };
-    const skewMaxMs = pick(random, [0, 1000, 120_000, 3e10]);
+    const { hasExactClocks = false } = options;
+    const skewMaxMs = hasExactClocks ? 0 : pick(random, [0, 1000, 120_000, 3e10]);
     // Leases depend on bounded clock rate error, so only runs with quorum reads get a large error.
     const reads = options.settings?.reads ?? drawn.reads;
-    const rateErrorMax = reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
+    const rateErrorMax = hasExactClocks ? 0 : reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
     const ownRandom = seededRandom(options.seed + 2);
     const { kinds, reshapes } = drawFaults(options, random, ownRandom);
     const workloads = options.workloads ?? drawWorkloads(random, options.seed);

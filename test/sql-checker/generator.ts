@@ -1,0 +1,173 @@
+/**
+ * Draws rounds. A series of rounds uses one theme, a few of its moves and a few message forms (swarm testing). The same
+ * statements then recur, so they conflict often, and the nodes cache their plans and learn their reads.
+ */
+import type { Random } from '../../src/base/env/env.ts';
+import type { Form, Message, Program, Round, SessionScript, Statement } from './script.ts';
+import { control } from './script.ts';
+import { SKIPPED } from './skipped-rows.ts';
+import { ERRORS } from './themes/errors.ts';
+import { ITEMS } from './themes/items.ts';
+import { JOBS } from './themes/jobs.ts';
+import { CLOCK_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
+import { EVENTS, TYPES } from './themes/migrations.ts';
+import { SESSIONS } from './themes/sessions.ts';
+import { TENANTS } from './themes/tenants.ts';
+import type { Move, Theme } from './themes/theme.ts';
+import { Dice } from './themes/theme.ts';
+
+export const THEMES = [
+  ITEMS,
+  JOBS,
+  SERIAL_LEDGER,
+  CLOCK_LEDGER,
+  ERRORS,
+  SESSIONS,
+  TENANTS,
+  TYPES,
+  EVENTS,
+];
+/** Themes with more moves get more rounds. */
+const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, JOBS, TENANTS, TYPES];
+const FORMS: readonly Form[] = ['simple', 'simple', 'unnamed', 'named', 'named', 'execute'];
+const SERIES_ROUNDS = 6;
+
+export interface Conditions {
+  readonly nodes: number;
+  readonly hasFaults: boolean;
+  readonly hasExactClocks: boolean;
+  /** The name of the only theme to use. */
+  readonly theme?: string | undefined;
+}
+
+export function* drawRounds(random: Random, conditions: Conditions): Generator<Round, never> {
+  const themes = WEIGHTED.filter(({ name, needsExactClocks }) =>
+    conditions.theme === undefined
+      ? conditions.hasExactClocks || !needsExactClocks
+      : name === conditions.theme,
+  );
+  const dice = new Dice(random);
+  for (;;) {
+    const theme = dice.pick(...themes);
+    const all = Object.entries(theme.moves);
+    const series: Series = {
+      theme,
+      moves: Array.from({ length: dice.int(2, 7) }, () => dice.pick(...all)),
+      forms: [dice.pick(...FORMS), dice.pick(...FORMS)],
+      pauseMaxMs: dice.pick(0, 5, 20),
+      tuning: dice.pick([], [], ['SET read_reservations = off'], ['SET reservation_timeout = 5']),
+    };
+    // A round that changes the schema needs new tables, so a series of them is expensive and learns nothing.
+    const length = theme.changingShare === 1 ? SERIES_ROUNDS / 2 : SERIES_ROUNDS;
+    for (let i = 0; i < length; i++) yield new RoundDraw(random, series, conditions).round();
+  }
+}
+
+interface Series {
+  readonly theme: Theme;
+  readonly moves: readonly (readonly [string, Move])[];
+  readonly forms: readonly Form[];
+  readonly pauseMaxMs: number;
+  readonly tuning: readonly string[];
+}
+
+class RoundDraw {
+  readonly #dice: Dice;
+  readonly #series: Series;
+  readonly #conditions: Conditions;
+
+  constructor(random: Random, series: Series, conditions: Conditions) {
+    this.#dice = new Dice(random);
+    this.#series = series;
+    this.#conditions = conditions;
+  }
+
+  round(): Round {
+    const d = this.#dice;
+    const { theme, tuning } = this.#series;
+    const node = (): number => d.int(1, this.#conditions.nodes);
+    const sessions = this.#times(2, 4, (): SessionScript => {
+      return { node: node(), tuning, programs: this.#times(1, 4, () => this.#program()) };
+    });
+    if (d.chance(theme.changingShare))
+      sessions.push({ node: node(), tuning, programs: this.#times(1, 2, () => this.#migration()) });
+    return { fixture: theme, sessions };
+  }
+
+  #times<T>(min: number, max: number, draw: () => T): T[] {
+    return Array.from({ length: this.#dice.int(min, max) }, draw);
+  }
+
+  #move([move, draw] = this.#dice.pick(...this.#series.moves)): Statement[] {
+    return [draw(this.#dice)].flat().map((statement) => ({ ...statement, move }));
+  }
+
+  #program(): Program {
+    const d = this.#dice;
+    const entry = d.pick(...this.#series.moves);
+    const first = this.#move(entry);
+    if (first.length > 1 || this.#needsResponse(first) || d.chance(0.4)) return this.#block(first);
+    if (d.chance(0.6)) return [this.#message(first)];
+    const isPipelined = d.chance(0.6) && this.#mayPipeline(first);
+    const others = this.#times(1, 2, () => this.#move(isPipelined ? entry : undefined));
+    const singles = others.filter((each) => each.length === 1 && !this.#needsResponse(each));
+    return [this.#message([...first, ...singles.flat()], isPipelined)];
+  }
+
+  #block(first: Statement[]): Program {
+    const d = this.#dice;
+    const moves = [first, ...this.#times(0, 2, () => this.#move())];
+    const isReadOnly = moves
+      .flat()
+      .every(({ effect, sql }) => effect === 'none' && !/FOR |LOCK/.test(sql));
+    const isChained = !isReadOnly && d.chance(0.2);
+    const statements = [
+      control(isReadOnly && d.chance(0.5) ? 'BEGIN READ ONLY' : 'BEGIN'),
+      ...moves.flatMap((move) => this.#maybeInSavepoint(move)),
+      ...(isChained ? [control('COMMIT AND CHAIN'), ...this.#move(), ...this.#move()] : []),
+      control(d.chance(0.05) ? 'ROLLBACK' : 'COMMIT'),
+    ];
+    const cutShare = this.#needsResponse(statements) ? 1 : d.pick(1, 1, 1, 0.5, 0, 0);
+    const isPipelined = !isChained && d.chance(0.3) && this.#mayPipeline(statements);
+    const groups: Statement[][] = [];
+    for (const statement of statements) {
+      const group = groups.at(-1);
+      if (group === undefined || statement.sql.startsWith('ROLLBACK TO') || d.chance(cutShare))
+        groups.push([statement]);
+      else group.push(statement);
+    }
+    return groups.map((group) => this.#message(group, isPipelined));
+  }
+
+  #maybeInSavepoint(move: Statement[]): Statement[] {
+    const d = this.#dice;
+    // The oracle cannot know how much of an interrupted statement's effect on the session survives.
+    if (this.#series.theme.recover !== undefined || !d.chance(0.12)) return move;
+    return [control('SAVEPOINT s'), ...move, control(d.pick('ROLLBACK TO s', 'RELEASE s'))];
+  }
+
+  #migration(): Program {
+    const d = this.#dice;
+    const [move, draw] = d.pick(...Object.entries(this.#series.theme.changes));
+    const change: Statement = { sql: draw(d), effect: 'schema', move };
+    const statements = d.chance(0.5) ? [change] : [control('BEGIN'), change, control('COMMIT')];
+    return statements.map((each) => ({ ...this.#message([each]), pauseMs: d.int(0, 30) }));
+  }
+
+  #message(statements: readonly Statement[], isPipelined = false): Message {
+    const { forms, pauseMaxMs } = this.#series;
+    const form = this.#dice.pick(...forms);
+    return { pauseMs: this.#dice.int(0, pauseMaxMs), form, isPipelined, statements };
+  }
+
+  /** The oracle must know which rows a scan skipped, so its response has to arrive before the commit is sent. */
+  #needsResponse(statements: readonly Statement[]): boolean {
+    return this.#conditions.hasFaults && statements.some(({ sql }) => sql.includes(SKIPPED));
+  }
+
+  /** A pipeline continues after an abort or an unknown outcome, which leaves no chance to recover the session. */
+  #mayPipeline(statements: readonly Statement[]): boolean {
+    const { recover } = this.#series.theme;
+    return recover === undefined && statements.every(({ effect }) => effect !== 'session');
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * Runs the SQL checker in the simulator. The seed chooses the number of nodes, the faults and the rounds. The oracle
+ * checks the recordings after the simulation, so it cannot affect the trace, and a broken rule does not affect it.
+ */
+import type { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { FAULTS } from '../../src/app/sim/faults.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
+import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import type { Workload, WorkloadContext } from '../../src/app/sim/workload.ts';
+import { SimClock, SimProcess, seededRandom } from '../../src/app/sim/world.ts';
+import type { Counters } from '../../src/base/counters.ts';
+import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import { Coverage } from './coverage.ts';
+import type { Conditions } from './generator.ts';
+import { THEMES, drawRounds } from './generator.ts';
+import { Oracle } from './oracle.ts';
+import type { Recording, Target } from './player.ts';
+import { Player } from './player.ts';
+import { referenceEndpoint } from './reference.ts';
+import type { Round } from './script.ts';
+import type { Failure } from './shrink.ts';
+import { REPETITIONS, SHRINKS_MAX, reportOf, shrink } from './shrink.ts';
+
+export interface SimulatedOptions {
+  readonly seed: number;
+  readonly theme?: string | undefined;
+  readonly broken?: Rule | undefined;
+  readonly shrinksMax?: number | undefined;
+}
+
+/** Players run at the same time, each in its own schema, so that a fault meets several rounds. */
+const PLAYERS = 2;
+/** Virtual minutes of a run. Rounds are slower under faults. */
+const MINUTES = { calm: 0.1, faulty: 0.25 };
+
+/** Every four consecutive seeds cover 3 and 6 nodes, with and without faults. */
+function conditionsOf({ seed, theme }: SimulatedOptions): Conditions {
+  const hasFaults = seed % 2 === 0;
+  const needsExactClocks = THEMES.some((each) => each.name === theme && each.needsExactClocks);
+  const nodes = seed % 4 < 2 ? 3 : 6;
+  return { nodes, hasFaults, hasExactClocks: needsExactClocks || seed % 3 === 0, theme };
+}
+
+/** Returns the report of the first failure, or undefined if every round is strictly serializable. */
+export async function checkSimulated(
+  options: SimulatedOptions,
+  coverage = new Coverage(),
+): Promise<string | undefined> {
+  const conditions = conditionsOf(options);
+  const { seed, broken, shrinksMax = SHRINKS_MAX } = options;
+  const players = Array.from({ length: PLAYERS }, (_, i) =>
+    drawRounds(seededRandom(seed * PLAYERS + i), conditions),
+  );
+  const {
+    failure,
+    number = 0,
+    crash,
+    story,
+  } = await run({ seed, broken, conditions, players }, coverage);
+  if (failure === undefined) return crash && `${story}\n${crash}`;
+  let tries = 0;
+  const reproduceWith = (hasFaults: boolean) => async (round: Round) => {
+    const rounds = Array.from({ length: hasFaults ? 5 * REPETITIONS : REPETITIONS }, () => round);
+    const again = { seed: seed + ++tries, broken, conditions: { ...conditions, hasFaults } };
+    return (await run({ ...again, players: [rounds.values()] })).failure;
+  };
+  // A failure rarely depends on the faults, and runs without them are much cheaper.
+  let shrunk = await shrink(failure, reproduceWith(false), shrinksMax);
+  if (shrunk === failure && conditions.hasFaults)
+    shrunk = await shrink(failure, reproduceWith(true), shrinksMax / 3);
+  return `${story}\n${reportOf(number, failure, shrunk)}`;
+}
+
+interface Run {
+  readonly seed: number;
+  readonly broken: Rule | undefined;
+  readonly conditions: Conditions;
+  /** The rounds of each player. */
+  readonly players: readonly Iterator<Round>[];
+}
+
+interface Result {
+  readonly failure?: Failure;
+  /** The position of the failed round, from 1. */
+  readonly number?: number;
+  /** A failure that the simulator's own checks found. */
+  readonly crash: string | undefined;
+  readonly story: string;
+}
+
+async function run(
+  { seed, broken, conditions, players }: Run,
+  coverage = new Coverage(),
+): Promise<Result> {
+  const recordings: Recording[] = [];
+  const counters: Counters[] = [];
+  const workloads = players.map((rounds, i) =>
+    workloadOf(`player${i}`, conditions, rounds, recordings),
+  );
+  const watcher: SimulationOptions['watcher'] = (cluster) => {
+    cluster.onStarted.add(({ process }) => process && counters.push(process.env.counters));
+    return { onTransaction: () => undefined, onFailure: () => undefined };
+  };
+  const report = await withBroken(broken, () =>
+    simulate({ ...simulationOf(seed, conditions), workloads, watcher }),
+  );
+  coverage.addProbes(report.reached);
+  for (const each of counters) coverage.addCounters(each);
+  const result = { crash: report.failure, story: [report.setting, ...report.story].join('\n') };
+  const oracle = new Oracle(referenceEndpoint());
+  try {
+    for (const [i, recording] of recordings.entries()) {
+      coverage.addRound(recording);
+      const violation = await oracle.check(recording);
+      if (violation !== undefined)
+        return { ...result, failure: { recording, violation }, number: i + 1 };
+    }
+    return result;
+  } finally {
+    oracle.close();
+  }
+}
+
+function simulationOf(
+  seed: number,
+  { nodes, hasFaults, hasExactClocks }: Conditions,
+): SimulationOptions {
+  const common = { seed, nodes, hasExactClocks, thinkMs: 5, calmMs: 0 };
+  if (!hasFaults) return { ...common, minutes: MINUTES.calm, faults: [] };
+  if (!hasExactClocks) return { ...common, minutes: MINUTES.faulty };
+  const random = seededRandom(seed);
+  const faults = FAULTS.filter((fault) => !fault.includes('clock') && random.next() < 0.3);
+  return { ...common, minutes: MINUTES.faulty, faults, reshapes: ['move'] };
+}
+
+function workloadOf(
+  name: string,
+  conditions: Conditions,
+  rounds: Iterator<Round>,
+  recordings: Recording[],
+): Workload {
+  let player: Player | undefined;
+  return {
+    name,
+    clients: 1,
+    setUp: () => Promise.resolve(),
+    async step(_client, context) {
+      player ??= new Player(targetOf(context, conditions), name);
+      const next = rounds.next();
+      if (next.done === true) await context.pause(1000);
+      else recordings.push(await player.play(next.value));
+    },
+  };
+}
+
+function targetOf(
+  { cluster, random, pause }: WorkloadContext,
+  { nodes, hasFaults }: Conditions,
+): Target {
+  const { world } = cluster;
+  const process = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
+  const dialer = cluster.dialers.dialerOf(process);
+  const { scheduler } = process.env;
+  return {
+    nodes,
+    hasFaults,
+    random,
+    pause,
+    onCommit: (node) => cluster.onCommit?.(memberOf(cluster, node)),
+    endpoint(node) {
+      const host = `sim${memberOf(cluster, node)}`;
+      return { dialer, scheduler, host, port: 1, user: 'quorate', database: 'quorate' };
+    },
+  };
+}
+
+/** Maps a node of a script to a member of the cluster, whose membership may have changed. */
+function memberOf(cluster: EmbeddedCluster, node: number): number {
+  const members = cluster.members();
+  return members[(node - 1) % members.length]?.id ?? node;
+}

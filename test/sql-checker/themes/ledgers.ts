@@ -1,0 +1,62 @@
+/**
+ * Ledgers whose entries are ordered by a sequence or by the clock. Every deposit reads the newest entry, so the drawn
+ * values must increase in the serial order.
+ */
+import type { Theme } from './theme.ts';
+import { ESSENTIAL, NAP, read, write } from './theme.ts';
+
+function ledger(name: string, position: string, draw: string, drawn: string): Theme {
+  const newest = '(SELECT balance FROM ledger ORDER BY position DESC LIMIT 1)';
+  const deposit = (amount: number): string =>
+    `INSERT INTO ledger (amount, balance) SELECT {${amount}}, {${amount}} + ${newest}`;
+  return {
+    name,
+    create: `${NAP};
+      CREATE TABLE ledger (position ${position}, amount int, balance int, delay int);
+      CREATE FUNCTION carry() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        PERFORM nap(NEW.delay); NEW.balance := NEW.amount + ${newest}; RETURN NEW;
+      END $$;
+      CREATE TRIGGER carry BEFORE INSERT ON ledger FOR EACH ROW WHEN (NEW.delay IS NOT NULL) EXECUTE FUNCTION carry();
+      CREATE FUNCTION deposit(n int, ms int) RETURNS int LANGUAGE plpgsql AS $$
+      DECLARE p ledger.position%TYPE := ${draw}; BEGIN
+        PERFORM nap(ms); INSERT INTO ledger VALUES (p, n, n + ${newest}); RETURN n;
+      END $$`,
+    reset: 'DELETE FROM ledger; INSERT INTO ledger (amount, balance) VALUES (1, 1)',
+    dump: ['SELECT amount, balance FROM ledger ORDER BY position'],
+    splits: [],
+    moves: {
+      deposit: (d) => write(deposit(d.fresh()) + d.pick('', '', ' RETURNING balance')),
+      'deposit in a trigger': (d) =>
+        write(`INSERT INTO ledger (amount, delay) VALUES ({${d.fresh()}}, ${d.value(0, 20)})`),
+      'deposit in a function': (d) => write(`SELECT deposit({${d.fresh()}}, ${d.value(0, 20)})`),
+      'read, then deposit': (d) => [
+        read(`SELECT ${newest}`, ESSENTIAL),
+        write(`INSERT INTO ledger (amount, balance) VALUES ({${d.fresh()}}, {last} + 1)`),
+      ],
+      'draw, then deposit': (d) => [
+        read(`SELECT set_config('app.drawn', ${draw}::text, true) IS NULL`, ESSENTIAL),
+        write(
+          `INSERT INTO ledger SELECT current_setting('app.drawn')::${drawn}, {${d.fresh()}}, 1 + ${newest}`,
+        ),
+      ],
+      'read the balance': () => read(`SELECT ${newest}`),
+    },
+    changingShare: 0.05,
+    changes: { 'index the ledger': () => 'CREATE INDEX ON ledger (position)' },
+  };
+}
+
+export const SERIAL_LEDGER: Theme = {
+  ...ledger('serial-ledger', 'serial PRIMARY KEY', "nextval('ledger_position_seq')", 'int'),
+  splits: ['ledger SPLIT AT VALUES (0)', 'ledger SPLIT AT VALUES (20)'],
+};
+
+export const CLOCK_LEDGER: Theme = {
+  ...ledger(
+    'clock-ledger',
+    'timestamptz DEFAULT clock_timestamp()',
+    'clock_timestamp()',
+    'timestamptz',
+  ),
+  needsExactClocks: true,
+};

@@ -1,0 +1,52 @@
+/** Session state that a retry or a replay must restore: `currval`, `lastval` and the position of a held cursor. */
+import type { Theme } from './theme.ts';
+import { NAP, configure, read, write } from './theme.ts';
+
+export const SESSIONS: Theme = {
+  name: 'sessions',
+  create: `${NAP};
+    CREATE TABLE config (id int PRIMARY KEY, level int);
+    CREATE TABLE orders (id serial PRIMARY KEY, tag int);
+    CREATE TABLE audit (id int GENERATED ALWAYS AS IDENTITY (START 1000000), level int);
+    CREATE TABLE customer (id int PRIMARY KEY, tag int);
+    CREATE TABLE handled (item int, level int);
+    CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+      INSERT INTO audit (level) SELECT level FROM config; PERFORM nap(10); RETURN NULL;
+    END $$;
+    CREATE TRIGGER audit AFTER UPDATE ON customer FOR EACH ROW EXECUTE FUNCTION audit();
+    CREATE FUNCTION handle_next(items refcursor) RETURNS void LANGUAGE plpgsql AS $$ DECLARE item int; BEGIN
+      FETCH items INTO item; INSERT INTO handled SELECT item, level FROM config; PERFORM nap(10);
+    END $$`,
+  reset: `DELETE FROM config; DELETE FROM orders; DELETE FROM audit; DELETE FROM customer; DELETE FROM handled;
+    INSERT INTO config VALUES (1, 0); INSERT INTO customer VALUES (1, 0), (2, 0)`,
+  dump: [
+    'SELECT level FROM config',
+    'SELECT tag FROM orders',
+    'SELECT level FROM audit',
+    'SELECT * FROM customer',
+    'SELECT * FROM handled',
+  ],
+  splits: ['orders SPLIT AT VALUES (0)', 'customer SPLIT AT VALUES (2)'],
+  recover:
+    'CLOSE ALL; DISCARD SEQUENCES; DECLARE items CURSOR WITH HOLD FOR SELECT generate_series(1, 50)',
+  moves: {
+    'change the level': () => write('UPDATE config SET level = level + 1 WHERE id = {1}'),
+    'order, then use lastval': (d) => [
+      configure(`INSERT INTO orders (tag) VALUES ({${d.fresh()}})`),
+      read('SELECT tag FROM orders WHERE id = (SELECT lastval())'),
+    ],
+    'place an order': (d) => configure(`INSERT INTO orders (tag) VALUES ({${d.fresh()}})`),
+    'store lastval': (d) =>
+      configure(`UPDATE customer SET tag = (lastval() < 1000000)::int WHERE id = ${d.value(1, 2)}`),
+    'store currval': (d) =>
+      configure(
+        "UPDATE customer SET tag = (SELECT tag FROM orders WHERE id = (SELECT currval('orders_id_seq'))) " +
+          `WHERE id = ${d.value(1, 2)}`,
+      ),
+    'fetch in a function': () => configure("SELECT handle_next('items')"),
+    'fetch from a held cursor': () => configure('FETCH 1 FROM items'),
+    'read the level': () => read('SELECT level FROM config WHERE id = {1}'),
+  },
+  changingShare: 0,
+  changes: {},
+};

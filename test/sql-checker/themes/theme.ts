@@ -1,0 +1,80 @@
+/**
+ * A theme is a small schema with the moves that conflict on it. In a serial execution, every response of a move must be
+ * the same in Quorate and in PostgreSQL. It must not show a value drawn from a sequence or a clock, which the oracle
+ * draws differently, nor depend on the order in which a statement visits rows.
+ */
+import type { Random } from '../../../src/base/env/env.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { Fixture, Statement } from '../script.ts';
+
+/** The random choices of one round. */
+export class Dice {
+  readonly #random: Random;
+  #fresh = 100;
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  int(min: number, max: number): number {
+    return this.#random.int(min, max);
+  }
+
+  chance(probability: number): boolean {
+    return this.#random.next() < probability;
+  }
+
+  pick<T>(...choices: readonly T[]): T {
+    return must(choices[this.int(0, choices.length - 1)]);
+  }
+
+  /** Returns a literal or parameter from `min` to `max`. */
+  value(min: number, max: number): string {
+    return `{${this.int(min, max)}}`;
+  }
+
+  /** Returns a number that no other statement of the round has. */
+  fresh(): number {
+    return ++this.#fresh;
+  }
+}
+
+/** Returns one statement, or several that must run in a transaction block. */
+export type Move = (dice: Dice) => Statement | readonly Statement[];
+
+export interface Theme extends Fixture {
+  readonly moves: Readonly<Record<string, Move>>;
+  /** Schema changes, which some rounds mix in. */
+  readonly changes: Readonly<Record<string, (dice: Dice) => string>>;
+  /** The fraction of rounds with schema changes. */
+  readonly changingShare: number;
+  /** Whether the theme compares clock readings of different nodes. */
+  readonly needsExactClocks?: boolean;
+}
+
+type Traits = Omit<Statement, 'sql' | 'effect'>;
+
+export const read = (sql: string, traits?: Traits): Statement => ({
+  sql,
+  effect: 'none',
+  ...traits,
+});
+export const write = (sql: string, traits?: Traits): Statement => ({
+  sql,
+  effect: 'data',
+  ...traits,
+});
+
+/** A statement that changes the state of its session, and perhaps data. */
+export const configure = (sql: string): Statement => ({ sql, effect: 'session' });
+
+/** Sets a parameter that only affects timing and aborts, until the end of the transaction. */
+export const tune = (assignment: string): Statement =>
+  read(`SET LOCAL ${assignment}`, { reference: 'SET LOCAL app.unused = 0' });
+
+export const ESSENTIAL: Traits = { isEssential: true };
+
+/** `nap(ms)` widens the window for a conflict inside a statement. */
+export const NAP = `CREATE FUNCTION nap(ms int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+  IF current_setting('app.naps', true) IS DISTINCT FROM 'off' THEN PERFORM pg_sleep(ms / 1000.0); END IF;
+END $$`;

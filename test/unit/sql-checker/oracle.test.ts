@@ -1,0 +1,239 @@
+/** The SQL checker's verdicts on histories that are written by hand, and the validity of its moves. */
+import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../src/app/sim/world.ts';
+import { Counters } from '../../../src/base/counters.ts';
+import type { Reply } from '../../sql-checker/connection.ts';
+import { isSuccess } from '../../sql-checker/connection.ts';
+import { THEMES } from '../../sql-checker/generator.ts';
+import { Oracle } from '../../sql-checker/oracle.ts';
+import type { Request } from '../../sql-checker/player.ts';
+import { referenceEndpoint } from '../../sql-checker/reference.ts';
+import type { Fixture, Round, Statement } from '../../sql-checker/script.ts';
+import { control, statementsOf, withLiterals } from '../../sql-checker/script.ts';
+import { shrink } from '../../sql-checker/shrink.ts';
+import { SKIPPED } from '../../sql-checker/skipped-rows.ts';
+import { Dice, read, write } from '../../sql-checker/themes/theme.ts';
+
+const FIXTURE: Fixture = {
+  name: 'numbers',
+  create: 'CREATE TABLE t (id int PRIMARY KEY)',
+  reset: 'DELETE FROM t; INSERT INTO t VALUES (1)',
+  dump: ['SELECT id FROM t'],
+  splits: [],
+};
+const ROUND: Round = {
+  fixture: FIXTURE,
+  sessions: [1, 2].map((node) => ({ node, tuning: [], programs: [] })),
+};
+
+/** A session, its statement, and the response: the ids of the rows, a command tag or a SQLSTATE. */
+type Line = readonly [number, Statement, readonly number[] | string];
+
+const begin = (session: number): Line => [session, control('BEGIN'), 'BEGIN'];
+const commit = (session: number, result = 'COMMIT'): Line => [session, control('COMMIT'), result];
+const sees = (session: number, ...ids: number[]): Line => [session, read('SELECT id FROM t'), ids];
+const insert = (session: number, id: number, result = 'INSERT 0 1'): Line => [
+  session,
+  write(`INSERT INTO t VALUES (${id})`, { queue: { kind: 'insert', id } }),
+  result,
+];
+const skips = (session: number, kind: 'skip' | 'claim', from: number, ...ids: number[]): Line => [
+  session,
+  read(
+    `SELECT id FROM t WHERE id >= ${from} ${SKIPPED} ORDER BY id LIMIT 5 FOR UPDATE SKIP LOCKED`,
+    { queue: { kind } },
+  ),
+  ids,
+];
+
+/** Each line is answered before the next is sent. */
+async function verdictOf(lines: readonly Line[], hasFaults = false): Promise<string | undefined> {
+  const inBlock = new Set<number>();
+  const requests = lines.map(([session, statement, result], i): Request => {
+    if (statement.sql === 'BEGIN') inBlock.add(session);
+    if (statement.sql === 'COMMIT') inBlock.delete(session);
+    const rows = typeof result === 'string' ? [] : result.map((id) => [String(id)]);
+    const tag = typeof result === 'string' ? result : `SELECT ${rows.length}`;
+    const end = /^\w\w\d+$/.test(tag) ? { error: { code: tag, message: '' } } : { tag };
+    const reply: Reply = {
+      responses: [{ rows, notices: [], ...end }],
+      status: inBlock.has(session) ? 'T' : 'I',
+    };
+    return {
+      session,
+      form: 'simple',
+      statements: [statement],
+      reply,
+      sent: 2 * i,
+      received: 2 * i + 1,
+    };
+  });
+  const oracle = new Oracle(referenceEndpoint());
+  return oracle.check({ round: ROUND, hasFaults, requests }).finally(() => oracle.close());
+}
+
+const ALLOWED: Record<string, readonly Line[]> = {
+  'an order that differs from the order of the commits': [
+    begin(0),
+    sees(0, 1),
+    insert(1, 3),
+    insert(0, 2),
+    commit(0),
+    sees(2, 1, 2, 3),
+  ],
+  'a skipped row that another transaction has locked': [
+    begin(0),
+    skips(0, 'skip', 1, 1),
+    skips(1, 'skip', 1),
+    commit(0),
+  ],
+  'a claim that misses a row that was enqueued meanwhile': [
+    begin(0),
+    skips(0, 'claim', 1, 1),
+    insert(1, 2),
+    sees(1, 1, 2),
+    [0, write('DELETE FROM t WHERE id = 1'), 'DELETE 1'],
+    commit(0),
+  ],
+};
+
+const FORBIDDEN: Record<string, readonly Line[]> = {
+  'a stale read': [insert(0, 2), sees(1, 1)],
+  'write skew': [
+    begin(0),
+    begin(1),
+    sees(0, 1),
+    sees(1, 1),
+    insert(0, 2),
+    insert(1, 3),
+    commit(0),
+    commit(1),
+  ],
+  'an observer that contradicts the only order of the writers': [
+    begin(0),
+    sees(0, 1),
+    insert(1, 3),
+    sees(1, 1, 3),
+    insert(0, 2),
+    commit(0),
+  ],
+  'an effect of a failed transaction': [insert(0, 2, '40001'), sees(2, 1, 2)],
+  'a wrong read in a transaction that aborts': [begin(0), sees(0, 1, 2), commit(0, '40001')],
+  'an error that the data does not explain': [insert(0, 2, '23505')],
+  'a skipped row that was not locked': [skips(0, 'skip', 1)],
+  'write skew through claims that find nothing': [
+    begin(0),
+    begin(1),
+    skips(0, 'claim', 2),
+    skips(1, 'claim', 2),
+    insert(0, 2),
+    insert(1, 3),
+    commit(0),
+    commit(1),
+  ],
+  'write skew through claims that add rows themselves': [
+    begin(0),
+    begin(1),
+    skips(0, 'claim', 1, 1),
+    insert(0, 2),
+    insert(1, 3),
+    sees(1, 1, 3),
+    commit(0),
+    commit(1),
+  ],
+};
+
+describe('the SQL checker', () => {
+  it.each(Object.entries(ALLOWED))('accepts %s', async (_name, lines) => {
+    expect(await verdictOf(lines)).toBeUndefined();
+  });
+
+  it.each(Object.entries(FORBIDDEN))('rejects %s', async (_name, lines) => {
+    expect(await verdictOf(lines)).toContain('no serial order');
+  });
+
+  it('lets an unknown outcome take effect late or never, but not be undone', async () => {
+    const unknown = insert(0, 2, '40003');
+    expect(await verdictOf([unknown, sees(1, 1), sees(2, 1, 2)], true)).toBeUndefined();
+    expect(await verdictOf([unknown, sees(2, 1)], true)).toBeUndefined();
+    expect(await verdictOf([unknown, sees(1, 1, 2), sees(2, 1)], true)).toContain(
+      'no serial order',
+    );
+  });
+
+  it('rejects an internal error, and an unknown outcome without a fault', async () => {
+    expect(await verdictOf([insert(0, 2, 'XX000')], true)).toContain('got XX000');
+    expect(await verdictOf([insert(0, 2, '40003')])).toContain('got 40003');
+  });
+
+  it('shrinks a round to the statements that make it fail', async () => {
+    const programOf = (...texts: string[]) => [
+      {
+        pauseMs: 0,
+        form: 'named' as const,
+        isPipelined: false,
+        statements: texts.map((sql) => read(sql)),
+      },
+    ];
+    const sessions = [
+      [programOf('a', 'b'), programOf('c')],
+      [programOf('d')],
+      [programOf('e', 'f')],
+    ].map((programs) => ({ node: 1, tuning: [], programs }));
+    const textsOf = (round: Round): string[] =>
+      round.sessions.flatMap(statementsOf).map(({ sql }) => sql);
+    const failureOf = (round: Round) => ({
+      recording: { round, hasFaults: false, requests: [] },
+      violation: '',
+    });
+    const fails = (round: Round): boolean =>
+      ['b', 'e'].every((sql) => textsOf(round).includes(sql));
+    const { recording } = await shrink(
+      failureOf({ fixture: FIXTURE, sessions }),
+      (round) => Promise.resolve(fails(round) ? failureOf(round) : undefined),
+      100,
+    );
+    expect(textsOf(recording.round)).toEqual(['b', 'e']);
+    expect(recording.round.sessions.map(({ programs }) => programs[0]?.[0]?.form)).toEqual([
+      'simple',
+      'simple',
+    ]);
+  });
+
+  // A statement that always fails would agree with the oracle, and test nothing.
+  it.each(THEMES)(
+    'has only moves that can succeed, and runs them without shortcuts: $name',
+    async (theme) => {
+      const counters = new Counters();
+      const oracle = new Oracle(referenceEndpoint(counters));
+      const random = seededRandom(1);
+      const changes = Object.entries(theme.changes).map(
+        ([name, draw]) => [name, (d: Dice) => write(draw(d))] as const,
+      );
+      const unsuccessful = new Map([...Object.entries(theme.moves), ...changes]);
+      for (let pass = 0; pass < 10 && unsuccessful.size > 0; pass++) {
+        oracle.noteSchemaChange();
+        await oracle.reset(theme, 0);
+        // A later pass begins with the changes, because some moves need one.
+        const all = [...(pass % 2 === 1 ? changes : []), ...unsuccessful];
+        const dice = new Dice(random);
+        for (const [name, draw] of all) {
+          const statements = [control('BEGIN'), ...[draw(dice)].flat(), control('COMMIT')];
+          const replies: Reply[] = [];
+          for (const { sql } of statements)
+            replies.push(await oracle.query(0, withLiterals(sql.replace('{last}', '1'))));
+          if (replies.every(isSuccess) && replies.at(-1)?.responses[0]?.tag === 'COMMIT')
+            unsuccessful.delete(name);
+        }
+      }
+      oracle.close();
+      expect([...unsuccessful.keys()]).toEqual([]);
+      expect(counters).toMatchObject({
+        routeLatestRow: 0,
+        routeLatestRead: 0,
+        routeRowInBlock: 0,
+        routeRowAtLeader: 0,
+      });
+    },
+  );
+});
