@@ -9,8 +9,11 @@
 import { assert } from '../../src/base/assert.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX, timestampOfUnixMs } from '../../src/base/timestamp.ts';
+import { TS_MAX, timestampOfUnixMs, unixMsOf } from '../../src/base/timestamp.ts';
 import type { Clock } from '../../src/base/env/env.ts';
+
+/** Nodes estimate the cap separately, so another node's timestamps may exceed it a little. */
+const SET_BACK_MS = 1000;
 
 export class Hlc {
   readonly #clock: Clock;
@@ -46,6 +49,17 @@ export class Hlc {
     if (isBroken('CLOCK-4')) return timestampOfUnixMs(this.#clock.wallMs());
     const cap = this.#clock.monotonicMs() + this.#wallCapOffsetMs;
     return timestampOfUnixMs(Math.min(this.#clock.wallMs(), cap));
+  }
+
+  /**
+   * Raises a reading of the wall clock to this clock, so that it is not older than a commit that the node knows of. If
+   * this clock is far ahead of the cluster's wall clocks, they have been set back, and the reading is returned
+   * unchanged.
+   */
+  raise(wallMs: number): number {
+    const ms = unixMsOf(this.#latest);
+    if (ms <= wallMs || !Number.isFinite(this.#wallCapOffsetMs)) return wallMs;
+    return ms <= this.#clock.monotonicMs() + this.#wallCapOffsetMs + SET_BACK_MS ? ms : wallMs;
   }
 
   forward(ts: Timestamp): void {

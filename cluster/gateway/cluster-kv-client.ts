@@ -306,6 +306,10 @@ export class ClusterKvClient implements KvClient {
     return this.#services.hlc.read();
   }
 
+  timeOfDay(wallMs: number): number {
+    return this.#services.hlc.raise(wallMs);
+  }
+
   async advanceClock(ts: Timestamp): Promise<void> {
     await this.#services.clock.tryPublish(ts);
   }

@@ -77,6 +77,7 @@ import { meterOf } from '../../src/base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
 import type { LockingTxn } from './locks/txn-locks.ts';
+import type { ReadConflict } from '../../src/base/kv/kv-errors.ts';
 
 export class ClusterTxn implements SessionTxn, LockingTxn {
   readonly txnId: TxnId;
@@ -137,6 +138,10 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
 
   tableUses(): ReturnType<typeof usesOf> {
     return usesOf(this.reads, this.writes, this.fences, this.grants.locks);
+  }
+
+  get hasUsedTables(): boolean {
+    return this.reads.tables.length > 0;
   }
 
   get snapshotTs(): Timestamp | undefined {
@@ -639,13 +644,42 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.snapshot.requireMovable();
     this.#dropWrites(mark);
     this.forgetReads(mark);
+    const change = await this.#advance();
+    if (change !== undefined) throw this.#conflictAt(change.key);
+  }
+
+  async tryAdvance(): Promise<ReadConflict | undefined> {
+    this.snapshot.requireMovable();
+    const change = await this.#advance();
+    return change && this.reads.conflictAt(change.key);
+  }
+
+  /** Moves the snapshot to the present, unless a read has changed. */
+  async #advance(): Promise<Change | undefined> {
     const from = await this.#readTs();
     await this.#aborting;
     const to = await meterRound(meterOf(this.cancellation), this.#services.clock.tryGather());
     this.checkActive();
     const change = await this.revalidate(this.reads.spans(), from, to);
-    if (change !== undefined) throw this.#conflictAt(change.key);
-    this.snapshot.move(to);
+    if (change === undefined) this.snapshot.move(to);
+    return change;
+  }
+
+  async findChangedScan(
+    tableIds: ReadonlySet<number>,
+    ts: Timestamp,
+  ): Promise<ReadConflict | undefined> {
+    const to = this.snapshot.ts ?? ts;
+    if (to <= ts) return undefined;
+    try {
+      const change = await this.revalidate(this.reads.scansOf(tableIds), ts, to);
+      return change && this.reads.conflictAt(change.key);
+    } catch (error) {
+      // Only the snapshot is protected from garbage collection, and `ts` is older.
+      if (error instanceof KvError && error.code === 'too_old')
+        return this.reads.conflictAt(undefined);
+      throw error;
+    }
   }
 
   async beginReplay(): Promise<SetAside> {

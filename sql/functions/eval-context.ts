@@ -3,7 +3,8 @@
  * and functions must not keep it. All methods are synchronous. One that has to wait, for example for sequence values,
  * throws an `EvaluationWait`, and the executor evaluates the expression again.
  *
- * The members that need catalog descriptors are added by sql/algebra/evaluation-types.ts. No built-in function uses them.
+ * The members that need catalog descriptors are added by sql/algebra/evaluation-types.ts. No built-in function uses
+ * them.
  */
 import type { Span } from '../../src/base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
@@ -140,7 +141,7 @@ interface TransactionContext {
   readonly notifications: NotificationHooks;
   readonly slots: SlotHooks;
   /** Called before an effect that a rollback does not undo (replayable-functions.ts). Absent without a session. */
-  forbidReplay?(reason: string): void;
+  noteLastingEffect?(reason: string): void;
 }
 
 /** Monitoring and administration of the node and its other sessions. */

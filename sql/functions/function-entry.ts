@@ -187,7 +187,8 @@ type Untyped<Result> = (...args: unknown[]) => Result;
 function scalarImpl(declaration: Declaration, typed: unknown): ScalarImpl {
   const { name, argTypes, variadicType, volatility } = declaration;
   const impl = withArgumentArray<Datum>(declaration, typed);
-  if (volatility === 'volatile' && !isReplayableFunction(name)) return forbiddingReplay(name, impl);
+  if (volatility === 'volatile' && !isReplayableFunction(name))
+    return withLastingEffect(name, impl);
   if (variadicType !== undefined) return impl;
   return Object.assign(impl, { positional: typed as Untyped<Datum>, arity: argTypes.length });
 }
@@ -223,10 +224,10 @@ function withArgumentArray<Result>(
   }
 }
 
-function forbiddingReplay(name: string, impl: ScalarImpl): ScalarImpl {
+function withLastingEffect(name: string, impl: ScalarImpl): ScalarImpl {
   const reason = `it called ${name}()`;
   return (args, ctx) => {
-    ctx.forbidReplay?.(reason);
+    ctx.noteLastingEffect?.(reason);
     return impl(args, ctx);
   };
 }

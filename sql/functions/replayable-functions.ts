@@ -1,7 +1,7 @@
 /**
- * The volatile built-in functions that may run again when a transaction block is replayed (TXN-21). Each has no effect,
- * or only effects that a rollback undoes. A call of any other volatile function, such as `setval` or
- * `pg_advisory_lock`, makes its block not replayable. A function that is not volatile must have no lasting effect.
+ * The volatile built-in functions that may run again in a restart, a retry or a replay (TXN-25). Each has no effect, or
+ * only effects that are undone. A call of any other volatile function, such as `setval` or `pg_advisory_unlock`,
+ * prevents these reruns. A function that is not volatile must have no lasting effect.
  */
 const REPLAYABLE: ReadonlySet<string> = new Set(
   [
@@ -11,8 +11,12 @@ const REPLAYABLE: ReadonlySet<string> = new Set(
     // These only read.
     'currval lastval pg_sequence_last_value current_query pg_blocking_pids pg_notification_queue_usage',
     'txid_current_if_assigned pg_current_xact_id_if_assigned pg_jit_available pg_current_logfile ts_rewrite',
-    // A rollback undoes these.
-    'set_config set_limit pg_notify pg_advisory_xact_lock pg_advisory_xact_lock_shared',
+    'pg_current_wal_lsn pg_current_wal_flush_lsn pg_current_wal_insert_lsn',
+    'pg_last_wal_receive_lsn pg_last_wal_replay_lsn',
+    // These report their own effect, which only a restart undoes.
+    'pg_advisory_lock pg_advisory_lock_shared pg_try_advisory_lock pg_try_advisory_lock_shared',
+    // These are undone.
+    'setseed set_config set_limit pg_notify pg_advisory_xact_lock pg_advisory_xact_lock_shared',
     'pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared',
     // The replay does not sleep.
     'pg_sleep pg_sleep_for pg_sleep_until',

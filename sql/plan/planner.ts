@@ -86,6 +86,7 @@ import { checkStoredCalls } from './changes/write-calls.ts';
 import { bindInsert } from '../binder/changes/insert.ts';
 import { LongListFound } from '../binder/expressions/long-lists.ts';
 import { mentionsCtid } from '../algebra/ctid.ts';
+import { columnUsesOf } from './column-uses.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -176,8 +177,10 @@ function* planQuery(
   const needsNames = someInRel(rel, looksUpObjectNames);
   const { views, viewsOfPolicies } = ctx;
   const tables = tablesIn(bound);
+  const changesSettings = someInRel(rel, isSettingChange);
   const isPlain =
     !needsNames &&
+    !changesSettings &&
     !mentionsCtid(ctx.text) &&
     ctx.isWithoutRoutines &&
     views.length === 0 &&
@@ -209,7 +212,8 @@ function* planQuery(
     isReversible: isReversible(rel),
     cursorKeys: cursorKeys(behind, query.columns.length),
     asksForNames: needsNames,
-    changesSettings: someInRel(rel, isSettingChange),
+    changesSettings,
+    columnUses: columnUsesOf(rel, ids, node.point !== undefined && subplans === 0),
     avoidsLockWaits: avoidsLockWaits(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
     countParameters: scans.some(({ path }) => path.rows > MANY_ROWS)
@@ -451,6 +455,7 @@ function* planChange(
     pointRead: undefined,
     asksForNames: needsNames,
     changesSettings,
+    columnUses: columnUsesOf(rel, [], node.point !== undefined && change.kind !== 'insert'),
     avoidsLockWaits: avoidsLockWaits(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],

@@ -27,6 +27,7 @@ import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { PlannedStatement } from '../parser/planned-statement.ts';
+import type { ColumnUse } from './column-uses.ts';
 
 export interface PlanRequest {
   /** The SQL text that error positions refer to. */
@@ -157,6 +158,7 @@ export interface Plan {
   readonly asksForNames: boolean;
   /** True if the statement calls `set_config`, so that a stable function may change its result while it runs. */
   readonly changesSettings: boolean;
+  readonly columnUses: readonly ColumnUse[];
   /** True if the statement locks rows with NOWAIT or SKIP LOCKED. */
   readonly avoidsLockWaits: boolean;
   /**

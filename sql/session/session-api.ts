@@ -30,8 +30,8 @@ export interface Notification {
 /** Receives the results of statements. Its methods are called in protocol order. */
 export interface ResultSink {
   /**
-   * Announces the result columns before the first row. Only the simple protocol sends them here, since a portal's
-   * columns are sent by Describe.
+   * Announces the columns of the running plan, by whose types the rows are encoded (TXN-28). Only the simple protocol
+   * sends them here, since a portal's columns are sent by Describe.
    */
   columns(columns: readonly ResultColumn[], isBinary?: boolean): void;
   /**
@@ -65,7 +65,9 @@ export interface ResultSink {
    * false.
    */
   discardResults(): void;
-  /** COPY ... FROM STDIN: sends CopyInResponse and yields the client's CopyData until CopyDone. CopyFail throws 57014. */
+  /**
+   * COPY ... FROM STDIN: sends CopyInResponse and yields the client's CopyData until CopyDone. CopyFail throws 57014.
+   */
   copyIn(format: 'text' | 'csv' | 'binary', columnCount: number): AsyncIterable<Uint8Array>;
   /**
    * COPY ... TO STDOUT: sends CopyOutResponse. The caller then calls `copyData` for each row, and finally `copyDone`.
@@ -185,9 +187,14 @@ export interface Session {
   describeStatement(name: string): MaybePromise<PreparedDescription>;
   /**
    * Handles a Bind message. The connection has already decoded the parameters, using the types from
-   * `describeStatement`.
+   * `describeStatement`. `decodeAs` lets a statement follow a schema change that alters those types.
    */
-  bind(portal: string, statement: string, parameters: readonly Datum[]): MaybePromise<void>;
+  bind(
+    portal: string,
+    statement: string,
+    parameters: readonly Datum[],
+    decodeAs?: DecodeParameters,
+  ): MaybePromise<void>;
   describePortal(portal: string): MaybePromise<readonly ResultColumn[] | undefined>;
   /**
    * Handles an Execute message. A `maxRows` of 0 means no limit. `isLastBeforeSync` means that the Sync is already in
@@ -236,11 +243,15 @@ export interface Session {
 /** The kind of a single-row autocommit statement. Statements of the same kind can be batched. */
 export type PipelineKind = 'change' | 'read';
 
+/** Decodes a statement's parameters again, for other types. Returns undefined if they were sent in binary format. */
+export type DecodeParameters = (types: readonly SqlType[]) => readonly Datum[] | undefined;
+
 /** A statement with its parameters, decoded using the types from `describeStatement`. */
 export interface BoundStatement {
   /** Name of the prepared statement. */
   readonly statement: string;
   readonly parameters: readonly Datum[];
+  readonly decodeAs?: DecodeParameters | undefined;
 }
 
 /** A Bind and Execute that the connection has received but not handled yet. */

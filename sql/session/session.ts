@@ -41,6 +41,7 @@ import type {
   BoundStatement,
   Notification,
   ClientTimeouts,
+  DecodeParameters,
   PipelineKind,
   PipelineSink,
   PreparedDescription,
@@ -77,6 +78,9 @@ import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../src/base/hide-passwords.ts';
 import { isReplicationCommand } from '../replication/slots/command-parser.ts';
 import { runReplicationCommand } from './replication/replication-commands.ts';
+import { NO_PARAMETERS } from './run/bound-parameters.ts';
+import { must } from '../../src/base/assert.ts';
+import { tryNewerSnapshot, wantsNewerSnapshot } from './run/newer-snapshot.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -202,8 +206,13 @@ export class QuorateSession implements Session {
     return known ?? this.#enter(this.#runner.describe(prepared));
   }
 
-  bind(portal: string, statement: string, parameters: readonly Datum[]): MaybePromise<void> {
-    bindPortal(this.#ctx, { portal, statement, parameters });
+  bind(
+    portal: string,
+    statement: string,
+    parameters: readonly Datum[],
+    decodeAs?: DecodeParameters,
+  ): MaybePromise<void> {
+    bindPortal(this.#ctx, portal, { statement, parameters, decodeAs });
   }
 
   describePortal(name: string): MaybePromise<readonly ResultColumn[] | undefined> {
@@ -247,9 +256,9 @@ export class QuorateSession implements Session {
 
   readonly #pipelinePorts: PipelinePorts = {
     runBatched: (statements) => this.#runBatched(statements),
-    runSingle: async ({ statement, parameters }, sink) => {
+    runSingle: async ({ statement, parameters, decodeAs }, sink) => {
       try {
-        await this.bind('', statement, parameters);
+        await this.bind('', statement, parameters, decodeAs);
         await this.execute('', 0, true, sink);
       } finally {
         this.#stopPointTimer();
@@ -412,10 +421,8 @@ export class QuorateSession implements Session {
     if (portal !== undefined) portal.isRunning = true;
     const finish = (isDone: boolean): MaybePromise<void> => {
       statement.upcomingLocks = undefined;
-      if (source !== undefined && isDone) {
-        recorder.setColumns(call.plan.columns);
-        recorder.finish(source);
-      } else recorder.stop();
+      if (source !== undefined && isDone) recorder.finish(source);
+      else recorder.stop();
       if (portal !== undefined) {
         portal.isRunning = false;
         portal.isDone = isDone;
@@ -470,7 +477,7 @@ export class QuorateSession implements Session {
       sink.empty();
       return;
     }
-    const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: [] }));
+    const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: NO_PARAMETERS }));
     yield* this.#runAll(jobs, sink, { endsMessage: true, maxRows: 0 });
   }
 
@@ -497,14 +504,13 @@ export class QuorateSession implements Session {
   ): Steps<void> {
     const ctx = this.#ctx;
     let unit = unitAt(ctx, 0);
-    ctx.pin = () => {
-      if (unit !== undefined) unit.isPinned = true;
-    };
+    let isNewTransaction = false;
     const yielder = jobs.length > 1 ? new Yielder(ctx) : undefined;
     for (let i = 0; i < jobs.length;) {
       const job = jobs[i];
       if (job === undefined) break;
-      if (ctx.block === undefined && i > 0 && unit?.index !== i) {
+      if (isNewTransaction) {
+        isNewTransaction = false;
         sink.beginResults();
         unit = unitAt(ctx, i);
       }
@@ -517,8 +523,9 @@ export class QuorateSession implements Session {
           maxRows: message.maxRows,
           isLast: message.endsMessage && i === jobs.length - 1,
           isAlone: message.endsMessage && jobs.length === 1,
-          pin: ctx.pin,
         });
+        isNewTransaction =
+          ctx.block === undefined || statementKind(job.parsed.statement.kind).endsBlock;
         i++;
       } catch (error) {
         const failure = this.#translate(error);
@@ -544,6 +551,8 @@ export class QuorateSession implements Session {
     const timer = this.#startTimer();
     if (traits.isTracked) beginTracking(ctx, job);
     try {
+      if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
+        yield* tryNewerSnapshot(must(ctx.block));
       const isAutocommit = mode.isAlone && ctx.block === undefined;
       const tag = yield* isAutocommit
         ? this.#runWith(ctx.sequences, job, mode)
@@ -573,7 +582,7 @@ export class QuorateSession implements Session {
     const traits = statementKind(parsed.statement.kind);
     attachAdvisor(ctx, statement, traits, text, parsed);
     const source = sourceOf(statement, text, parsed.start, portal, mode.maxRows);
-    const { maxRows, isLast, isAlone, pin } = mode;
+    const { maxRows, isLast, isAlone } = mode;
     for (;;) {
       ctx.block?.txn.beginStatement(statement);
       const sink = ctx.recorder.begin(traits, mode.sink);
@@ -581,7 +590,7 @@ export class QuorateSession implements Session {
         ctx.recorder.forbidReplay('it executed a portal more than once');
       }
       try {
-        const recorded = { sink, maxRows, isLast, isAlone, pin };
+        const recorded = { sink, maxRows, isLast, isAlone };
         const tag = yield* this.#runWith(ctx.sequences, job, recorded);
         ctx.recorder.finish(source, tag);
         return tag;

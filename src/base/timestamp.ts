@@ -21,6 +21,11 @@ export function timestampOfUnixMs(unixMs: number): Timestamp {
   return (Math.max(0, Math.floor(unixMs) - EPOCH_UNIX_MS) * TICKS_PER_MS) as Timestamp;
 }
 
+/** Returns a timestamp in Unix milliseconds. The logical counter becomes the fraction. */
+export function unixMsOf(ts: Timestamp): number {
+  return EPOCH_UNIX_MS + ts / TICKS_PER_MS;
+}
+
 export function addMs(ts: Timestamp, ms: number): Timestamp {
   return (ts + ms * TICKS_PER_MS) as Timestamp;
 }

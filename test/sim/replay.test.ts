@@ -26,6 +26,29 @@ function locksLeft({ cluster }: Setting): number {
   return groups.reduce((sum, { replica }) => sum + (replica.leaderState?.locks.lockCount ?? 0), 0);
 }
 
+it.each([
+  ['a sequence', 'id'],
+  ['the clock', 'at'],
+])('keeps a ledger in the order of %s, unless TXN-27 is broken', async (_source, column) => {
+  const newest = `SELECT balance FROM ledger ORDER BY ${column} DESC LIMIT 1`;
+  const deposit = (n: number): string => `INSERT INTO ledger (balance) SELECT ${n} + (${newest})`;
+  const outcome = async (): Promise<string | undefined> => {
+    const { at, one, other } = await start();
+    await at.all(one, [
+      'CREATE TABLE ledger (id serial PRIMARY KEY, at timestamptz DEFAULT now(), balance int)',
+      'INSERT INTO ledger (balance) VALUES (100)',
+      'SET read_reservations = off',
+      'BEGIN',
+      `SELECT nextval('ledger_id_seq'), now()`,
+    ]);
+    await at.all(other, [deposit(5)]);
+    const own = `INSERT INTO ledger (id, balance) SELECT lastval(), 10 + (${newest})`;
+    return (await at.all(one, [own, 'COMMIT', newest])).slice(1).join(', ');
+  };
+  expect(await outcome()).toBe('40001, SELECT 1 105');
+  expect(await withBroken('TXN-27', outcome)).toBe('COMMIT, SELECT 1 105');
+});
+
 describe('a replay after a refused commit', () => {
   it.each([
     { phases: 'one phase', split: [], counter: 'txnsOnePhase' },

@@ -19,7 +19,7 @@ import {
 } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX } from '../../src/base/timestamp.ts';
-import { fenceKey, tableSpan } from '../../src/base/kv/keyspace.ts';
+import { fenceKey, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
 import type {
   BeginOptions,
   SkipLockedOptions,
@@ -152,10 +152,14 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   /** Returns the first read that has changed, and its position in `#reads`. */
-  #firstChanged(from: Timestamp, to: Timestamp): readonly [Span, number] | undefined {
+  #firstChanged(
+    from: Timestamp,
+    to: Timestamp,
+    counts: (read: Span) => boolean = () => true,
+  ): readonly [Span, number] | undefined {
     for (const [at, entry] of this.#reads.entries()) {
       const reads = entry.candidates?.toValidate() ?? [entry];
-      const changed = reads.find((read) => this.#hasChanged(read, from, to));
+      const changed = reads.find((read) => counts(read) && this.#hasChanged(read, from, to));
       if (changed !== undefined) return [changed, at];
     }
     return undefined;
@@ -176,10 +180,14 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
   }
 
-  #conflictOn([read, at]: readonly [Span, number], to: Timestamp): ReadConflict {
+  #conflictOn(
+    [read, at]: readonly [Span, number],
+    to: Timestamp,
+    from = this.#snapshot(),
+  ): ReadConflict {
     return new ReadConflict(
-      this.#kv.changedKey(read, this.#snapshot(), to) ?? read.start,
-      this.#statements.findLast(({ from }) => from <= at)?.statement,
+      this.#kv.changedKey(read, from, to) ?? read.start,
+      this.#statements.findLast((each) => each.from <= at)?.statement,
       read,
     );
   }
@@ -467,6 +475,30 @@ export class LocalTxn implements SessionTxn, LockOwner {
     } catch (error) {
       return Promise.reject(error instanceof Error ? error : new Error(String(error)));
     }
+  }
+
+  tryAdvance(): Promise<ReadConflict | undefined> {
+    this.#lastMark = this.#reads.length;
+    try {
+      this.#moveSnapshot();
+      return Promise.resolve(undefined);
+    } catch (error) {
+      if (error instanceof ReadConflict) return Promise.resolve(error);
+      throw error;
+    }
+  }
+
+  findChangedScan(tableIds: ReadonlySet<number>, ts: Timestamp): Promise<ReadConflict | undefined> {
+    const isScan = (read: Span): boolean =>
+      !isExistenceCheck(read) &&
+      read.end !== keyAfter(read.start) &&
+      tableIds.has(tableIdOf(read.start) ?? 0);
+    const changed = this.#snapshot() > ts ? this.#firstChanged(ts, TS_MAX, isScan) : undefined;
+    return Promise.resolve(changed && this.#conflictOn(changed, TS_MAX, ts));
+  }
+
+  get hasUsedTables(): boolean {
+    return this.#tables.size > 0;
   }
 
   beginReplay(): Promise<SetAside> {

@@ -330,6 +330,10 @@ export class LocalKv implements KvClient, LocalStore {
     return this.#clock as Timestamp;
   }
 
+  timeOfDay(wallMs: number): number {
+    return wallMs;
+  }
+
   advanceClock(ts: Timestamp): Promise<void> {
     this.#clock = Math.max(this.#clock, ts);
     return Promise.resolve();

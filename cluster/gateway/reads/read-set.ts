@@ -3,9 +3,9 @@
  * detects phantoms. Spans are kept in the order of reading, so that a restarted statement can drop its own reads.
  * Existence checks (TXN-18) are stored among them as empty spans.
  *
- * Beyond `SPANS_MAX` spans, neighbors within one index are merged into covering spans. This can cause false conflicts in
- * that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or sequence
- * that the transaction has not read.
+ * Beyond `SPANS_MAX` spans, neighbors within one index are merged into covering spans. This can cause false conflicts
+ * in that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or
+ * sequence that the transaction has not read.
  *
  * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge removes them all.
  *
@@ -263,6 +263,10 @@ export class ReadSet {
       candidates.toValidate().map(({ start, end, filter }) => ({ start, end, statement, filter })),
     );
     return more.length === 0 ? this.#spans : [...this.#spans, ...more];
+  }
+
+  scansOf(tableIds: ReadonlySet<number>): FilteredRead[] {
+    return this.#all().filter((read) => isRange(read) && tableIds.has(tableIdOf(read.start) ?? 0));
   }
 
   within(span: Span): FilteredRead[] {

@@ -34,6 +34,7 @@ import { must } from '../../../src/base/assert.ts';
 import { BatchMeter } from '../batch-meter.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
+import { keysToLockAfter } from './failed-locks.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan'> {
@@ -478,8 +479,17 @@ export class LockedPointsOperator implements Operator {
   }
 
   *#lockAndRead(keys: readonly Key[], batch: Batch): Steps<void> {
-    const locked = yield* lockRows(this.#txn, keys, this.#spec.codec, this.#lock);
     const { predicate } = this.#input;
+    const { codec } = this.#spec;
+    let locked: readonly LockedRow[];
+    try {
+      locked = yield* lockRows(this.#txn, keys, codec, this.#lock);
+    } catch (error) {
+      const matches = predicate && ((row: KvRow): boolean => predicate(decodeRow(this.#spec, row)));
+      const lookup = { txn: this.#txn, fence: codec.fence, keys, matches };
+      const fewer = yield* keysToLockAfter(error, lookup);
+      locked = fewer.length === 0 ? [] : yield* lockRows(this.#txn, fewer, codec, this.#lock);
+    }
     const reads = this.#reads;
     for (const { key, value: latest } of locked) {
       // The statement must not see what its own triggers and functions have written.

@@ -23,6 +23,12 @@ export class SeededRandom {
     this.#high = next();
   }
 
+  copy(): SeededRandom {
+    const copy = new SeededRandom(0);
+    [copy.#low, copy.#high] = [this.#low, this.#high];
+    return copy;
+  }
+
   /** Returns a uniformly distributed number in [0, 1) with 52 random bits. */
   next(): number {
     const result = fit(rotate(fit(this.#low * 5n), 7n) * 9n);

@@ -11,7 +11,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { thenMaybe } from '../../../src/base/maybe-promise.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { run, wait } from '../../../src/base/steps.ts';
 import type { Key } from '../../../src/base/span.ts';
 import type { Change } from '../../algebra/change.ts';
 import type { LockTarget } from '../../algebra/rel.ts';
@@ -40,6 +40,8 @@ import type { PointTriggers } from './point-triggers.ts';
 import { readRevision } from '../row-revision.ts';
 import type { PlannedProgram } from '../statement-planner.ts';
 import type { ScanFilters } from '../filters/scan-filter.ts';
+import type { KvRow, LockedRow } from '../../../src/base/kv/kv-client.ts';
+import { keysToLockAfter } from '../../exec/operators/failed-locks.ts';
 
 /** Produces the single row, or undefined if there is none. Read and evaluation errors are passed on to the caller. */
 export type PointSource = (frame: Frame) => MaybePromise<Datum[] | undefined>;
@@ -114,8 +116,11 @@ export function pointScan({ access, predicate, spec, filters, lock }: PointScan)
       return thenMaybe(value, (found) => rowOf(key, found, frame));
     };
   }
-  const fail = (error: unknown): never => {
-    throw lockFailure(error, table);
+  const fail = (error: unknown, key: Key, frame: Frame): MaybePromise<LockedRow[]> => {
+    const matches =
+      predicate && ((row: KvRow): boolean => predicate(decodeRow(spec, row), frame) === true);
+    const lookup = { txn: txnOf(frame), fence, keys: [key], matches };
+    return thenMaybe(run(keysToLockAfter(lockFailure(error, table), lookup)), () => []);
   };
   return (frame) => {
     const key = keyOf(access, frame);
@@ -130,13 +135,15 @@ function lockOne(
   key: Key,
   { codec }: ScanSpec,
   lock: LockTarget,
-  fail: (error: unknown) => never,
-): ReturnType<ReturnType<typeof txnOf>['lock']> {
+  fail: (error: unknown, key: Key, frame: Frame) => MaybePromise<LockedRow[]>,
+): MaybePromise<LockedRow[]> {
   try {
     const locked = txnOf(frame).lock([key], codec.fence, lockOptionsOf(lock, frame));
-    return locked instanceof Promise ? locked.catch(fail) : locked;
+    return locked instanceof Promise
+      ? locked.catch((error: unknown) => fail(error, key, frame))
+      : locked;
   } catch (error) {
-    return fail(error);
+    return fail(error, key, frame);
   }
 }
 

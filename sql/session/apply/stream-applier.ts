@@ -31,6 +31,7 @@ import { ApplyHints, ChangeApplier } from './change-applier.ts';
 import { SubscribedTargets } from './subscribed-targets.ts';
 import type { WorkerSession } from './worker-session.ts';
 import { isPermanent, isRepeatable } from './worker-session.ts';
+import { NO_PARAMETERS } from '../run/bound-parameters.ts';
 
 /** Deletes that find no row are logged at most this often. */
 const WARN_AGAIN_MS = 60_000;
@@ -202,13 +203,12 @@ export class StreamApplier {
     }
     if (names.length === 0) return;
     const text = `TRUNCATE ${names.join(', ')}${restartsIdentity ? ' RESTART IDENTITY' : ''}`;
-    const job = { text, parsed: must(parseStatements(text)[0]), parameters: [] };
+    const job = { text, parsed: must(parseStatements(text)[0]), parameters: NO_PARAMETERS };
     const mode = {
       sink: new CollectingSink(ctx),
       maxRows: 0,
       isLast: false,
       isAlone: false,
-      pin: () => undefined,
     };
     yield* new StatementRunner(ctx).run(job, mode);
   }

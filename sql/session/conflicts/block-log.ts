@@ -3,15 +3,17 @@
  * the first statement that may read data, and is charged to the session's memory. A block that exceeds a limit, or does
  * something that cannot be repeated, drops its log and keeps only the reason.
  */
-import type { Datum } from '../../types/datum.ts';
+import type { BoundParameters } from '../run/bound-parameters.ts';
+import { NO_PARAMETERS } from '../run/bound-parameters.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { Portal } from '../run/portal.ts';
-import type { SequenceMark } from '../sequences/sequence-state.ts';
+import type { SessionMark } from '../state/session-mark.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import type { BlockStart } from '../transaction/block-marks.ts';
 import type { BlockStatement } from './block-statement.ts';
 import type { Draw } from './drawn-values.ts';
 import type { Response } from './response.ts';
+import type { Moment } from '../state/message-time.ts';
 
 const STATEMENTS_MAX = 1000;
 /** Limit on the texts, parameters, responses and drawn values together. It also bounds the work of hashing. */
@@ -25,18 +27,16 @@ export const TOO_LARGE = 'its statements and results are too large';
  */
 export interface StatementSource {
   readonly statement: BlockStatement;
-  /** The text of the client's message, and the statement's offset in it. Without an offset, it is the only statement. */
+  /**
+   * The text of the client's message, and the statement's offset in it. Without an offset, it is the only statement.
+   */
   readonly text: string;
   readonly start: number | undefined;
   /** The types from the Parse message. Undefined in the simple query protocol. */
   readonly declaredTypes: readonly (SqlType | undefined)[] | undefined;
-  /** The types with which `parameters` were decoded. */
-  readonly parameterTypes: readonly SqlType[] | undefined;
-  readonly parameters: readonly Datum[];
+  readonly parameters: BoundParameters;
   readonly maxRows: number;
 }
-
-const NO_PARAMETERS: readonly Datum[] = [];
 
 /** `portal` is undefined in the simple query protocol. */
 export function sourceOf(
@@ -46,29 +46,37 @@ export function sourceOf(
   portal: Portal | undefined,
   maxRows: number,
 ): StatementSource {
+  const parameters = portal?.parameters ?? NO_PARAMETERS;
+  const { values, types, decodeAs } = parameters;
   return {
     statement,
     text,
     start,
     declaredTypes: portal?.prepared.declaredTypes,
-    parameterTypes: portal?.prepared.description?.parameterTypes,
-    parameters: portal?.parameters ?? NO_PARAMETERS,
+    // `decodeAs` is not kept, because it refers to the connection's input.
+    parameters: decodeAs === undefined ? parameters : { values, types },
     maxRows,
   };
 }
 
 export interface LoggedStatement {
   readonly source: StatementSource;
-  /** The value of `statement_timestamp()`, in Unix milliseconds. */
-  readonly statementMs: number;
   readonly response: Response;
-  /** The values that the statement drew in the run whose writes the transaction now has. */
-  draws: readonly Draw[] | undefined;
+  /** What the statement drew in the run whose writes the transaction now has. */
+  drawn: Drawn;
+}
+
+export interface Drawn {
+  /** The value of `statement_timestamp()`. */
+  readonly arrival: Moment;
+  readonly values: readonly Draw[] | undefined;
+  /** True if the statement used a sequence or any clock, including `now()`. */
+  readonly hasOrdered: boolean;
 }
 
 export class BlockLog {
   readonly start: BlockStart;
-  readonly sequences: SequenceMark;
+  readonly mark: SessionMark;
   readonly statements: LoggedStatement[] = [];
   /** Why the block cannot be replayed, as a phrase such as `it called setval()`. */
   refusal: string | undefined;
@@ -81,10 +89,10 @@ export class BlockLog {
   #bytes = 0;
   #keptBytes = 0;
 
-  constructor(memory: SessionMemory, start: BlockStart, sequences: SequenceMark) {
+  constructor(memory: SessionMemory, start: BlockStart, mark: SessionMark) {
     this.#memory = memory;
     this.start = start;
-    this.sequences = sequences;
+    this.mark = mark;
   }
 
   get bytesLeft(): number {

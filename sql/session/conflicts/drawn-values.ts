@@ -1,7 +1,8 @@
 /**
  * The values that one statement drew from sources that do not repeat themselves: sequences, the clock, random numbers
  * and hidden row ids. A replay draws the same values again, in order and separately for each source, and new ones when
- * they run out. This only makes a replay more likely to match. Its safety rests on comparing the responses.
+ * they run out. That makes it more likely to match. Sequence numbers and clock readings are *ordered*: a replay may
+ * have to draw them again, so that they are not older than the rows that it reads (TXN-27).
  *
  * Invariant: a run of the statement gets each value at most once, apart from attempts that a restart has undone.
  */
@@ -10,6 +11,7 @@ import { EvaluationWait, emptyWait } from '../../exec/evaluation-wait.ts';
 export interface Draw {
   readonly source: string;
   readonly value: unknown;
+  readonly isOrdered: boolean;
 }
 
 /**
@@ -30,7 +32,7 @@ export class DrawnValues {
     this.#offer(earlier);
   }
 
-  draw<T>(source: string, fresh: () => T): T {
+  draw<T>(source: string, fresh: () => T, isOrdered: boolean): T {
     const known = this.#unused?.get(source)?.pop();
     if (known !== undefined) {
       this.list.push(known);
@@ -39,10 +41,10 @@ export class DrawnValues {
     }
     try {
       const value = fresh();
-      this.list.push({ source, value });
+      this.list.push({ source, value, isOrdered });
       return value;
     } catch (error) {
-      if (error instanceof EvaluationWait) this.list.push({ source, value: WAITED });
+      if (error instanceof EvaluationWait) this.list.push({ source, value: WAITED, isOrdered });
       throw error;
     }
   }

@@ -23,13 +23,16 @@ import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { recordConflict } from '../stats/record-conflict.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import type { BlockLog, LoggedStatement, StatementSource } from './block-log.ts';
+import type { BlockLog, Drawn, LoggedStatement, StatementSource } from './block-log.ts';
 import type { ReplayFailure } from './replay-failure.ts';
 import { ReplayStopped, noteReplayFailure } from './replay-failure.ts';
 import { hasSameContents } from './response.ts';
 import { INTERRUPTED } from './statement-recorder.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { BlockReplayer } from './block-replayer.ts';
+import { markSession, rewindSession } from '../state/session-mark.ts';
+import { DrawChoice } from './draw-choice.ts';
+import { noDraws } from './draw-order.ts';
 
 /**
  * Limits on all replays of one block together. The time is checked between statements. A block that has
@@ -40,6 +43,10 @@ const REPLAY_MS = 5000;
 
 const TOO_OFTEN: ReplayFailure = { kind: 'refused', reason: 'its replays kept conflicting' };
 const TOO_SLOW: ReplayFailure = { kind: 'refused', reason: 'its replay took too long' };
+const OUTDATED: ReplayFailure = {
+  kind: 'refused',
+  reason: 'the client has seen a sequence number or time that is older than the changed rows',
+};
 
 type ReplayRunner = Pick<Runner, 'run' | 'describe'>;
 
@@ -111,22 +118,27 @@ export class Replayer implements BlockReplayer {
     const block = must(this.#ctx.block);
     const log = must(block.log);
     let failure: ReplayFailure | undefined = TOO_OFTEN;
+    const choice = new DrawChoice(log, conflict);
     for (let cause = conflict; log.replays < REPLAYS_MAX;) {
-      if (cause instanceof SchemaMismatch) shared.catalogCache.forget(cause.tableId);
+      if (cause instanceof SchemaMismatch) {
+        // TRUNCATE may have restarted the table's sequences too.
+        const sequences = block.drawOrder.draws.sequences.map(({ sequence }) => sequence.id);
+        for (const id of [cause.tableId, ...sequences]) shared.catalogCache.forget(id);
+      }
       log.replays++;
       counters.txnReplays++;
       recordConflict(this.#ctx, 'replays', cause);
       const startMs = clock.monotonicMs();
       const allowedMs = Math.max(REPLAY_MS, clock.wallMs() - block.startMs - log.replayMs);
       try {
-        yield* this.#attempt(block, log, startMs + allowedMs - log.replayMs);
+        yield* this.#attempt(block, log, startMs + allowedMs - log.replayMs, choice.renews);
         reached('replay: every response was identical');
         return;
       } catch (error) {
         if (signal.aborted) throw error;
-        failure = failureOf(error);
-        if (!isStaleSnapshot(error)) break;
-        cause = error;
+        failure = choice.explains(error) ? OUTDATED : failureOf(error);
+        if (!choice.mayTryAgain(error)) break;
+        if (isStaleSnapshot(error)) cause = error;
       } finally {
         log.replayMs += clock.monotonicMs() - startMs;
       }
@@ -138,19 +150,24 @@ export class Replayer implements BlockReplayer {
   }
 
   /** Runs the logged statements once. If it throws, the session is in the same state as before. */
-  *#attempt(block: TransactionBlock, log: BlockLog, deadlineMs: number): Steps<void> {
+  *#attempt(
+    block: TransactionBlock,
+    log: BlockLog,
+    deadlineMs: number,
+    renews: boolean,
+  ): Steps<void> {
     const ctx = this.#ctx;
-    const { recorder, sequences, settings, time } = ctx;
-    const { statementMs } = time;
-    const drawn: LoggedStatement['draws'][] = [];
+    const { recorder, time } = ctx;
+    const { drawOrder } = block;
+    const [arrival, draws] = [time.statement, drawOrder.draws];
+    const drawn: Drawn[] = [];
     const ofTxn = yield* wait(block.txn.beginReplay());
     // The client must not be told about the settings that are rolled back and then set again.
     const unmute = recorder.mute();
-    const parts = [
-      ofTxn,
-      block.beginReplay(log.start, settings),
-      sequences.beginReplay(log.sequences),
-    ];
+    const before = markSession(ctx);
+    const parts = [ofTxn, block.beginReplay(log.start)];
+    rewindSession(ctx, log.mark);
+    if (renews) drawOrder.draws = noDraws(time.renew());
     let isMatch = false;
     try {
       const yielder = new Yielder(ctx);
@@ -159,19 +176,27 @@ export class Replayer implements BlockReplayer {
         if (ctx.shared.env.clock.monotonicMs() > deadlineMs) throw new ReplayStopped(TOO_SLOW);
         if (yielder.isDue()) yield* yielder.yieldNow();
         ctx.signal.throwIfAborted();
-        drawn.push(yield* this.#replayStatement(block, log, logged, texts));
+        if (!renews) time.statement = logged.drawn.arrival;
+        drawn.push(yield* this.#replayStatement(block, log, logged, { texts, renews }));
       }
+      yield* drawOrder.check(block.txn);
       ctx.signal.throwIfAborted();
-      log.statements.forEach((logged, i) => (logged.draws = drawn[i]));
+      log.statements.forEach((logged, i) => (logged.drawn = must(drawn[i])));
       isMatch = true;
     } finally {
       // If the session was closed in the meantime, there is nothing to restore.
+      const isKept = isMatch || ctx.block !== block;
       for (const part of parts) {
-        if (isMatch || ctx.block !== block) part.keep();
+        if (isKept) part.keep();
         else part.undo();
       }
+      if (!isKept) {
+        rewindSession(ctx, before);
+        drawOrder.draws = draws;
+      }
       unmute();
-      time.statementMs = statementMs;
+      // The running statement must not appear to have begun before a new `now()`.
+      if (!isKept || !renews) time.statement = arrival;
     }
   }
 
@@ -180,19 +205,18 @@ export class Replayer implements BlockReplayer {
     block: TransactionBlock,
     log: BlockLog,
     logged: LoggedStatement,
-    texts: ParsedTexts,
-  ): Steps<LoggedStatement['draws']> {
+    { texts, renews }: { readonly texts: ParsedTexts; readonly renews: boolean },
+  ): Steps<Drawn> {
     const ctx = this.#ctx;
     const { source } = logged;
     const statements = texts.get(source.text) ?? (yield* parsedText(ctx, source.text));
     texts.clear();
     texts.set(source.text, statements);
     const parsed = must(statements.find(({ start }) => start === (source.start ?? start)));
-    ctx.time.statementMs = logged.statementMs;
     block.txn.beginStatement(source.statement);
-    const sink = ctx.recorder.beginReplay(log, logged);
+    const sink = ctx.recorder.beginReplay(log, logged, renews);
     const response = must(ctx.recorder.response);
-    let draws: LoggedStatement['draws'];
+    let drawn: Drawn;
     try {
       response.tag = yield* this.#run(source, parsed, sink);
       block.isFresh = false;
@@ -201,11 +225,11 @@ export class Replayer implements BlockReplayer {
       // If the statement failed before too, the next logged statement rolls back to a savepoint.
       response.addError(error);
     } finally {
-      draws = ctx.recorder.endReplay(log, logged);
+      drawn = ctx.recorder.endReplay(log, logged);
     }
     if (log.refusal !== undefined)
       throw new ReplayStopped({ kind: 'refused', reason: log.refusal });
-    if (response.isIdenticalTo(logged.response)) return draws;
+    if (response.isIdenticalTo(logged.response)) return drawn;
     reached('replay: a response differed');
     throw differed(source);
   }
@@ -216,17 +240,15 @@ export class Replayer implements BlockReplayer {
     sink: ResultSink,
   ): Steps<string | undefined> {
     const { text, declaredTypes, parameters, maxRows } = source;
-    const mode = { sink, maxRows, isLast: false, isAlone: false, pin: this.#ctx.pin };
+    const mode = { sink, maxRows, isLast: false, isAlone: false };
     if (declaredTypes === undefined) {
       return yield* this.#runner.run({ text, parsed, parameters }, mode);
     }
     const prepared: PreparedStatement = { text, parsed, declaredTypes, description: undefined };
     const portal = new Portal('', prepared, parameters);
     try {
-      yield* this.#checkParameterTypes(source, prepared);
       const tag = yield* this.#runner.run({ text, parsed, parameters, prepared, portal }, mode);
-      // The statement may have found a newer schema while it ran.
-      yield* this.#checkParameterTypes(source, prepared);
+      yield* this.#checkParameterTypes(source, parsed);
       return tag;
     } finally {
       portal.close();
@@ -234,10 +256,16 @@ export class Replayer implements BlockReplayer {
   }
 
   /** The parameters were decoded for the types that the statement had then, which a schema change can alter. */
-  *#checkParameterTypes(source: StatementSource, prepared: PreparedStatement): Steps<void> {
-    if (source.parameters.length === 0) return;
-    const { parameterTypes } = yield* this.#runner.describe({ ...prepared });
-    if (!hasSameContents(parameterTypes, source.parameterTypes)) throw differed(source);
+  *#checkParameterTypes(source: StatementSource, parsed: ParsedStatement): Steps<void> {
+    const { text, declaredTypes = [], parameters } = source;
+    if (parameters.values.length === 0) return;
+    const { parameterTypes } = yield* this.#runner.describe({
+      text,
+      parsed,
+      declaredTypes,
+      description: undefined,
+    });
+    if (!hasSameContents(parameterTypes, parameters.types)) throw differed(source);
   }
 }
 

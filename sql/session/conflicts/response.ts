@@ -26,19 +26,22 @@ export class Response {
   bytes = 0;
   /** True if the response includes a ParameterStatus message. */
   hasParameter = false;
-  /** The format settings when the statement began. The extended protocol formats rows with these. */
-  readonly #formatAtStart: FormatContext;
   #formatOfRows: FormatContext;
   #columns: readonly ResultColumn[] | undefined;
   #values: IdentityKey[] = [];
   #hashedBytes = 0;
 
   constructor(format: FormatContext) {
-    this.#formatAtStart = this.#formatOfRows = format;
+    this.#formatOfRows = format;
   }
 
   get isEmpty(): boolean {
     return this.bytes === 0 && this.#columns === undefined;
+  }
+
+  /** True if the client has received any data other than the command tag. */
+  get hasData(): boolean {
+    return this.bytes > 0;
   }
 
   /** Estimated memory that the response occupies. */
@@ -83,7 +86,6 @@ export class Response {
       (this.tag === other.tag || (ignoresCount && other.tag !== undefined)) &&
       areIdentical(this.#values, other.#values) &&
       hasSameContents(this.#columns, other.#columns) &&
-      formatsAlike(this.#formatAtStart, other.#formatAtStart) &&
       formatsAlike(this.#formatOfRows, other.#formatOfRows)
     );
   }

@@ -6,23 +6,23 @@
 import { must } from '../../../src/base/assert.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Work } from '../../../src/base/work.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError, isAbort } from '../../../src/base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
 import { startOutsideBlock } from '../transaction/block-marks.ts';
-import type { LoggedStatement, StatementSource } from './block-log.ts';
+import type { Drawn, LoggedStatement, StatementSource } from './block-log.ts';
 import { BlockLog, TOO_LARGE } from './block-log.ts';
 import { DrawnValues } from './drawn-values.ts';
 import { ReplayStopped } from './replay-failure.ts';
 import { Response } from './response.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
 import type { MessageTime } from '../state/message-time.ts';
-import type { SequenceState } from '../sequences/sequence-state.ts';
+import type { RewindableSession } from '../state/session-mark.ts';
+import { markSession } from '../state/session-mark.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -31,10 +31,9 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 const STATEMENT_BYTES = 400;
 const DRAW_BYTES = 80;
 
-interface RecordedSession {
+interface RecordedSession extends RewindableSession {
   readonly block: TransactionBlock | undefined;
   readonly settings: Settings;
-  readonly sequences: Pick<SequenceState, 'mark'>;
   readonly keptMemory: SessionMemory;
   readonly time: MessageTime;
   readonly signal: AbortSignal;
@@ -47,6 +46,7 @@ class Recording implements ResultSink {
   readonly client: ResultSink | undefined;
   draws: DrawnValues | undefined;
   drawBytes = 0;
+  hasOrdered = false;
   /** False once the block has turned out not to be replayable. The response is then only passed on. */
   isOn = true;
   readonly #ctx: RecordedSession;
@@ -143,6 +143,8 @@ class Recording implements ResultSink {
   }
 }
 
+type Recorded = Pick<Recording, 'response' | 'draws' | 'drawBytes' | 'hasOrdered'>;
+
 export class StatementRecorder {
   readonly #ctx: RecordedSession;
   #recording: Recording | undefined;
@@ -182,8 +184,8 @@ export class StatementRecorder {
   }
 
   /**
-   * Starts recording a client's statement, unless its block cannot be replayed. Returns the sink that the statement must
-   * use. The caller must then call `finish`, `fail` or `stop`.
+   * Starts recording a client's statement, unless its block cannot be replayed. Returns the sink that the statement
+   * must use. The caller must then call `finish`, `fail` or `stop`.
    */
   begin(traits: StatementTraits, sink: ResultSink): ResultSink {
     const log = this.#ctx.block?.log ?? this.#newLog(traits);
@@ -192,12 +194,12 @@ export class StatementRecorder {
   }
 
   #newLog({ keepsBlockFresh }: StatementTraits): BlockLog | undefined {
-    const { block, settings, sequences, keptMemory } = this.#ctx;
+    const { block, settings, keptMemory } = this.#ctx;
     if (keepsBlockFresh || !settings.config.isReplayOn) return undefined;
     // A read-only block has no conflicts.
     if (block !== undefined && (!block.isFresh || block.isReadOnly)) return undefined;
-    const start = block?.start(settings) ?? startOutsideBlock(settings);
-    const log = new BlockLog(keptMemory, start, sequences.mark());
+    const start = block?.start() ?? startOutsideBlock(settings);
+    const log = new BlockLog(keptMemory, start, markSession(this.#ctx));
     if (block !== undefined) block.log = log;
     return log;
   }
@@ -210,37 +212,48 @@ export class StatementRecorder {
     return (this.#recording = new Recording(this.#ctx, sink, log.bytesLeft));
   }
 
-  /** Starts the replay of a logged statement, and returns the sink that it must use. The caller must then call `endReplay`. */
-  beginReplay(log: BlockLog, { source, response, draws }: LoggedStatement): ResultSink {
+  /**
+   * Starts the replay of a logged statement, and returns the sink that it must use. The caller must then call
+   * `endReplay`. With `renews`, the statement gets new sequence numbers and clock readings.
+   */
+  beginReplay(
+    log: BlockLog,
+    { source, response, drawn }: LoggedStatement,
+    renews: boolean,
+  ): ResultSink {
+    const draws = drawn.values;
     this.#replayedText = source.text;
     const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
     const recording = new Recording(this.#ctx, undefined, bytesMax);
-    if (draws !== undefined) recording.draws = new DrawnValues(draws);
+    if (draws !== undefined)
+      recording.draws = new DrawnValues(
+        renews ? draws.filter(({ isOrdered }) => !isOrdered) : draws,
+      );
     return (this.#recording = recording);
   }
 
   /** Returns the values that the replayed statement drew. The log is charged for those that it drew in addition. */
-  endReplay(log: BlockLog, logged: LoggedStatement): LoggedStatement['draws'] {
+  endReplay(log: BlockLog, logged: LoggedStatement): Drawn {
     this.#replayedText = undefined;
-    const draws = this.stop()?.draws?.list;
-    const more = DRAW_BYTES * ((draws?.length ?? 0) - (logged.draws?.length ?? 0));
+    const drawn = this.#drawnBy(this.stop());
+    const more = DRAW_BYTES * ((drawn.values?.length ?? 0) - (logged.drawn.values?.length ?? 0));
     if (more > 0) log.charge(more, more);
-    return draws;
+    return drawn;
+  }
+
+  #drawnBy(recording: Recorded | undefined): Drawn {
+    const hasOrdered = recording?.hasOrdered === true;
+    return { arrival: this.#ctx.time.statement, values: recording?.draws?.list, hasOrdered };
   }
 
   /** Ends the recording without logging it. Returns undefined if nothing was recorded. */
-  stop(): Pick<Recording, 'response' | 'draws' | 'drawBytes'> | undefined {
+  stop(): Recorded | undefined {
     const recording = this.#recording;
     if (recording === undefined) return undefined;
     const { block } = this.#ctx;
     if (block !== undefined && this.#isBeforeBlock) block.log ??= this.#log;
     this.#recording = this.#log = undefined;
     return recording.isOn ? recording : undefined;
-  }
-
-  /** Sets the columns of a single-row statement, which does not send them in the extended protocol. */
-  setColumns(columns: readonly ResultColumn[] | undefined): void {
-    this.#recording?.response.setColumns(columns, this.#ctx.settings.config.format);
   }
 
   /** Logs the recorded statement. `tag` is its command tag, if it has not been sent through the sink. */
@@ -256,38 +269,32 @@ export class StatementRecorder {
     const recording = this.stop();
     const { block, signal } = this.#ctx;
     if (recording === undefined || block?.hasSavepoints !== true) return;
-    const isCanceled = error instanceof SqlError && error.sqlState === SQLSTATE.QUERY_CANCELED;
     const cause = error instanceof SqlError ? error.cause : error;
-    if (cause instanceof KvError || (isCanceled && signal.aborted)) {
-      // Such an error reveals nothing about the data, and a replay could not repeat it. The savepoint undoes the
-      // statement, so it is left out.
+    if (isAbort(cause)) {
+      // Such an error says nothing about the data, and the savepoint undoes the statement. So it is left out.
       if (!recording.response.isEmpty) block.log?.refuse(INTERRUPTED);
-    } else if (error instanceof SqlError) {
+    } else if (error instanceof SqlError && !(cause instanceof KvError) && !signal.aborted) {
       recording.response.addError(error);
       this.#add(source, recording);
-    } else block.log?.refuse(INTERRUPTED);
+    } else {
+      // The client can learn from a timeout or a lock failure (TXN-26), but a replay cannot reproduce one.
+      block.log?.refuse('a statement was canceled or could not get a lock');
+    }
   }
 
-  #add(
-    source: StatementSource,
-    recorded: NonNullable<ReturnType<StatementRecorder['stop']>>,
-  ): void {
-    const { block, time } = this.#ctx;
+  #add(source: StatementSource, recorded: Recorded): void {
+    const { block } = this.#ctx;
     const log = block?.log;
     if (log === undefined || log.refusal !== undefined) return;
     const { text, parameters } = source;
     // The statements of one message share its text.
     const isShared = source.start !== undefined && log.statements.at(-1)?.source.text === text;
-    const bytes = STATEMENT_BYTES + (isShared ? 0 : text.length) + rowBytes(parameters);
-    const { response, draws, drawBytes } = recorded;
-    const logged = { source, statementMs: time.statementMs, response, draws: draws?.list };
-    log.add(logged, bytes + drawBytes);
+    const bytes = STATEMENT_BYTES + (isShared ? 0 : text.length) + rowBytes(parameters.values);
+    const { response, drawBytes } = recorded;
+    log.add({ source, response, drawn: this.#drawnBy(recorded) }, bytes + drawBytes);
   }
 
-  /**
-   * Must be called before any effect that a rollback does not undo. It makes the block not replayable. During a replay
-   * it throws, so that the effect does not happen.
-   */
+  /** Makes the block not replayable. During a replay it throws. */
   forbidReplay(reason: string): void {
     const recording = this.#recording;
     if (recording === undefined) return;
@@ -297,11 +304,21 @@ export class StatementRecorder {
   }
 
   /** Returns the value that the replayed statement drew from `source` at this point, or else calls `fresh`. */
-  draw<T>(source: string, fresh: () => T, bytes = 0): T {
+  draw<T>(source: string, fresh: () => T, bytes = 0, isOrdered = false): T {
     const recording = this.#recording;
     if (recording?.hasRoomFor(DRAW_BYTES + bytes) !== true) return fresh();
     recording.drawBytes += DRAW_BYTES + bytes;
-    return (recording.draws ??= new DrawnValues()).draw(source, fresh);
+    return (recording.draws ??= new DrawnValues()).draw(source, fresh, isOrdered);
+  }
+
+  /** Like `draw`, for a sequence number or a clock reading. */
+  drawOrdered<T>(source: string, fresh: () => T): T {
+    this.noteOrdered();
+    return this.draw(source, fresh, 0, true);
+  }
+
+  noteOrdered(): void {
+    if (this.#recording !== undefined) this.#recording.hasOrdered = true;
   }
 
   /** The number of values that the statement has drawn, which serves as a mark for `undoDraws`. */

@@ -55,6 +55,8 @@ import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
 import { hidePasswords } from '../../../src/base/hide-passwords.ts';
 import { slotHooks } from '../replication/slot-functions.ts';
+import type { Moment } from '../state/message-time.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -81,9 +83,9 @@ export class SessionEvalContext implements EvalContext {
   readonly #env: SessionEnv;
   /** The role that began the statement, or undefined for a superuser. A referential action does not change it. */
   #userOid: number | undefined;
-  #statementMs = 0;
-  #transactionMs = 0;
-  #transactionMicros: bigint | undefined;
+  #statement!: Moment;
+  /** The statement's transaction block, or else the start of its transaction. */
+  #transaction!: TransactionBlock | Moment;
   #hasSlept = false;
   /** Whether each schema that this statement has asked about exists. */
   #schemas: Map<string, boolean> | undefined;
@@ -117,9 +119,8 @@ export class SessionEvalContext implements EvalContext {
     const { block, time, settings } = this.#ctx;
     const { user } = settings.config;
     this.#userOid = user.isSuperuser ? undefined : user.oid;
-    this.#statementMs = time.statementMs;
-    this.#transactionMs = block?.startMs ?? time.transactionMs;
-    this.#transactionMicros = undefined;
+    this.#statement = time.statement;
+    this.#transaction = block ?? time.transaction;
     this.#hasSlept = false;
     this.#schemas = undefined;
     this.#sizes = undefined;
@@ -131,7 +132,8 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get statementMicros(): bigint {
-    return microsOf(this.#statementMs);
+    this.#fixNow();
+    return microsOf(this.#statement.ms);
   }
 
   get serverStartMicros(): bigint {
@@ -139,8 +141,15 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get transactionMicros(): bigint {
-    this.#transactionMicros ??= microsOf(this.#transactionMs);
-    return this.#transactionMicros;
+    return this.#fixNow();
+  }
+
+  /** Returns `now()`. Every clock reading fixes it, because it must not be later than any of them (TXN-27). */
+  #fixNow(): bigint {
+    const transaction = this.#transaction;
+    if ('ms' in transaction) return microsOf(transaction.ms);
+    this.#ctx.recorder.noteOrdered();
+    return transaction.drawOrder.now(transaction.txn.snapshotTs, this.#statement);
   }
 
   followerReadMicros(): bigint {
@@ -148,31 +157,36 @@ export class SessionEvalContext implements EvalContext {
   }
 
   clockMicros(): bigint {
-    return microsOf(this.#draw('clock', () => this.#env.clock.wallMs()));
+    const { block, recorder, time } = this.#ctx;
+    this.#fixNow();
+    const { ms, ts } = recorder.drawOrdered('clock', () => time.read());
+    this.#noteDrawn();
+    block?.drawOrder.noteClock(ts);
+    return microsOf(ms);
   }
 
   random(): number {
-    const { recorder, random: seeded } = this.#ctx;
-    // An extra evaluation would skip numbers of the sequence that `setseed` has fixed.
-    if (seeded !== undefined) return recorder.draw('random', () => seeded.next());
-    return this.#draw('random', () => this.#env.random.next());
+    return this.#ctx.random.next() ?? this.#draw('random', () => this.#env.random.next());
   }
 
   /** Draws a value that is discarded if the expression is evaluated again. */
   #draw<T>(source: string, fresh: () => T, bytes?: number): T {
-    const { recorder } = this.#ctx;
-    const value = recorder.draw(source, fresh, bytes);
-    const record = evaluationRecord();
-    if (record !== undefined && recorder.drawCount > 0) record.hasDrawn = true;
+    const value = this.#ctx.recorder.draw(source, fresh, bytes);
+    this.#noteDrawn();
     return value;
   }
 
-  forbidReplay(reason: string): void {
-    this.#ctx.recorder.forbidReplay(reason);
+  #noteDrawn(): void {
+    const record = evaluationRecord();
+    if (record !== undefined && this.#ctx.recorder.drawCount > 0) record.hasDrawn = true;
+  }
+
+  noteLastingEffect(reason: string): void {
+    this.#ctx.effects.noteLasting(reason);
   }
 
   seedRandom(seed: number): void {
-    this.#ctx.seedRandom(seed);
+    this.#ctx.random.seed(seed);
   }
 
   randomBytes(count: number): Uint8Array {

@@ -55,8 +55,6 @@ export class SessionSlots {
   sender: { readonly slotId: string; readonly stream: WalSender } | undefined;
   /** The snapshot that the last command has exported. */
   exported: ExportedSnapshot | undefined;
-  /** Counts the changes to slots. A statement that has made one must not restart, which would lose or repeat it. */
-  changeCount = 0;
   readonly #ctx: SlotSession;
   /** The session's temporary slots by id. */
   readonly #temporary = new Map<string, HeldSlot>();
@@ -77,7 +75,6 @@ export class SessionSlots {
       const id = Buffer.from(shared.env.random.bytes(8)).toString('hex');
       const { database } = source ?? shared.catalogCache;
       if (isTemporary) this.#temporary.set(id, await this.#lock({ id, name }));
-      this.changeCount++;
       try {
         const definition = { name, id, database, plugin, isTemporary };
         return await this.#store().create({ ...definition, hasSnapshot, source });
@@ -91,7 +88,6 @@ export class SessionSlots {
   drop(name: string, waitsForever = false): Promise<void> {
     return this.#run(async () => {
       const slot = await this.find(name);
-      this.changeCount++;
       await this.#whileLocked(slot, () => this.#store().drop(slot), waitsForever);
       await this.#releaseTemporary(slot.id);
     });
@@ -156,7 +152,6 @@ export class SessionSlots {
     const slot = await this.#store().claim(definition, token);
     const uninterrupted = this.#store(new AbortController().signal);
     const store = (progress: SlotProgress): Promise<void> => {
-      this.changeCount++;
       return uninterrupted.advance(slot, progress);
     };
     try {

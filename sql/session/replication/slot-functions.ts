@@ -23,8 +23,7 @@ export function slotHooks(ctx: SessionContext): SlotHooks {
   const perform = <T>(action: string, work: () => Promise<T>): T =>
     once(action, () => {
       requireReplicationRole(ctx.roles, ctx.settings.config.user, 'use replication slots');
-      ctx.recorder.forbidReplay('it used a replication slot');
-      ctx.pin();
+      ctx.effects.noteLasting('it used a replication slot');
       return wait(work());
     });
   return {

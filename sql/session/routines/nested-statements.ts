@@ -28,6 +28,7 @@ import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { ExecutionContext } from '../run/execution.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
+import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -50,6 +51,8 @@ export function* runPlanned(
   statement: NestedStatement<Plan>,
   caller: Caller,
 ): Steps<NestedRows> {
+  if (ctx.block?.hasNewAdvisoryLock === true && wantsNewerSnapshot(ctx))
+    yield* tryNewerSnapshot(ctx.block);
   const plan = yield* statement.plan(false);
   const { inserts } = caller;
   const isOneOfMany = plan.command === 'INSERT' && inserts.isRepeated(plan);
@@ -79,6 +82,7 @@ function* attempt(
 ): Steps<NestedRows> {
   const plan = known ?? (yield* statement.plan(true));
   checkReadOnly(ctx, plan);
+  ctx.block?.drawOrder.noteUses(plan.columnUses);
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
@@ -208,7 +212,7 @@ class StreamedRows implements NestedRows {
 
 /** Runs a utility statement, that is, one without a query plan. */
 export function* runUtility(
-  ctx: Pick<SessionContext, 'pin' | 'sequences' | 'settings' | 'sink'>,
+  ctx: Pick<SessionContext, 'sequences' | 'settings' | 'sink'>,
   runner: Pick<Runner, 'run'>,
   statement: NestedStatement<Plan>,
   { isVolatile, inserts }: Caller,
@@ -234,13 +238,17 @@ export function* runUtility(
   // The statement may alter sequences, so it must start with none in use.
   if (kind !== 'fetch' && ctx.sequences.isInUse) yield* ctx.sequences.end();
   const sink = new CollectingSink(ctx);
-  const job = { text, parsed, parameters, variables: statement.variables() };
+  const job = {
+    text,
+    parsed,
+    parameters: { values: parameters, types: [] },
+    variables: statement.variables(),
+  };
   const tag = yield* runner.run(job, {
     sink,
     maxRows: 0,
     isLast: false,
     isAlone: false,
-    pin: ctx.pin,
   });
   const count = /^(?:MOVE|SELECT|INSERT 0|UPDATE|DELETE) (\d+)$/.exec(tag ?? '')?.[1];
   const removeNames = nameRemover(sink.given);

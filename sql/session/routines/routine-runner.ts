@@ -94,7 +94,6 @@ export class RoutineRunner implements SessionRoutines {
   #options: { readonly config: SessionConfig; readonly value: LanguageOptions } | undefined;
   #epoch = 0;
   #subtransactionCount = 0;
-  #cursorCount = 0;
 
   constructor(ctx: SessionContext, statements: Pick<Runner, 'run'>) {
     this.#ctx = ctx;
@@ -186,10 +185,8 @@ export class RoutineRunner implements SessionRoutines {
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
       if (!this.isRunning) this.#evalContext = undefined;
       const native = coordFunction(routine.body);
-      if (native.hasLastingEffects === true) {
-        this.#ctx.recorder.forbidReplay(`it called ${routine.schema}.${name}()`);
-        this.#ctx.pin();
-      }
+      if (native.hasLastingEffects === true)
+        this.#ctx.effects.noteRestartable(`it called ${routine.schema}.${name}()`);
       return yield* native.run(this.#ctx, args, { types: call.types, pastTs });
     }
     const activation = activationOf(
@@ -458,8 +455,6 @@ export class RoutineRunner implements SessionRoutines {
     }
     const modes = andChain ? modesOf(ctx) : undefined;
     yield* how === 'commit' ? commitBlock(ctx) : rollBackAndWait(ctx);
-    // Work that has committed must not be repeated by an automatic retry.
-    ctx.pin();
     ctx.time.answered();
     const block = ctx.beginBlock(false, { isReadOnly: modes?.readOnly });
     if (modes !== undefined) applyModes(ctx, block, modes);
@@ -480,10 +475,7 @@ export class RoutineRunner implements SessionRoutines {
   }
 
   cursorName(): string {
-    for (;;) {
-      const name = `<unnamed portal ${++this.#cursorCount}>`;
-      if (this.#ctx.portals.get(name) === undefined) return name;
-    }
+    return this.#ctx.portals.generateName();
   }
 
   closeCursor(name: string): void {

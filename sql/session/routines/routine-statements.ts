@@ -30,6 +30,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { reportExtraCheck } from '../../routines/language-options.ts';
 import { isReg, withNames } from '../../binder/named-oids.ts';
 import { hidePasswords } from '../../../src/base/hide-passwords.ts';
+import { withValues } from '../run/bound-parameters.ts';
 
 type CallSource = Pick<Job, 'text' | 'prepared' | 'variables'>;
 
@@ -59,10 +60,12 @@ export function* runCall(
   statement: Call,
   mode: RunMode,
 ): Steps<string> {
-  const { call, args, columns } = yield* bindCall(ctx, job, statement);
+  const declaring = job.prepared ?? { declaredTypes: [] };
+  const bound = yield* withValues(declaring, job.parameters, () => bindCall(ctx, job, statement));
+  const { call, args, columns } = bound.plan;
   const compiled = args.map((arg) => compileIn(arg, []));
   const result = yield* perform(ctx, call, mode, () => {
-    const frame = frameOf(new SessionEvalContext(ctx), job.parameters);
+    const frame = frameOf(new SessionEvalContext(ctx), bound.parameters);
     return evaluating(() => compiled.map((arg) => arg(NO_ROW, frame)));
   });
   if (columns !== undefined) {

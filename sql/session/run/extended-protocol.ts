@@ -6,17 +6,18 @@ import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
-import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN } from '../../types/sql-type.ts';
 import { typeWithOid } from '../catalog/table-lookup.ts';
 import { Portal } from './portal.ts';
-import type { ResultSink } from '../session-api.ts';
+import type { BoundStatement, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { parsedText } from './long-texts.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
+import type { BoundParameters } from './bound-parameters.ts';
+import { NO_PARAMETERS } from './bound-parameters.ts';
 
 interface ParseMessage {
   readonly name: string;
@@ -84,15 +85,21 @@ export function checkFailed(
 
 export function bindPortal(
   ctx: Pick<SessionContext, 'block' | 'portals' | 'prepared'>,
-  source: {
-    readonly portal: string;
-    readonly statement: string;
-    readonly parameters: readonly Datum[];
-  },
+  portal: string,
+  bound: BoundStatement,
 ): void {
-  const prepared = ctx.prepared.mustGet(source.statement);
+  const prepared = ctx.prepared.mustGet(bound.statement);
   checkFailed(ctx, prepared.parsed);
-  ctx.portals.add(new Portal(source.portal, prepared, source.parameters));
+  ctx.portals.add(new Portal(portal, prepared, parametersOf(prepared, bound)));
+}
+
+/** Only the unnamed statement may be decoded again. A named one keeps the parameter types that it was prepared with. */
+export function parametersOf(
+  { description }: PreparedStatement,
+  { statement, parameters: values, decodeAs }: BoundStatement,
+): BoundParameters {
+  const types = description?.parameterTypes ?? NO_PARAMETERS.types;
+  return { values, types, decodeAs: statement === '' ? decodeAs : undefined };
 }
 
 export function requirePortal(ctx: Pick<SessionContext, 'portals'>, name: string): Portal {

@@ -12,13 +12,13 @@ import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { openSystemRows } from '../catalog/system-rows.ts';
 import type { AsOfSource } from './as-of-time.ts';
 import { asOfTimestamp } from './as-of-time.ts';
+import { IS_MISSING } from './newer-snapshot.ts';
 
 /** The transaction and catalog of one AS OF SYSTEM TIME clause. */
 export interface HistoricalRead {
@@ -75,14 +75,6 @@ export function* planForHistoricalSchema(
     if (past === undefined || (yield* past.matchesSchema(made))) return made;
   }
 }
-
-/** Error codes for a name that does not resolve. */
-const IS_MISSING: ReadonlySet<string> = new Set([
-  SQLSTATE.UNDEFINED_TABLE,
-  SQLSTATE.UNDEFINED_COLUMN,
-  SQLSTATE.UNDEFINED_OBJECT,
-  SQLSTATE.INVALID_SCHEMA_NAME,
-]);
 
 /**
  * Handles a binding error in a historical read. If the missing name may have existed at the time being read, switches

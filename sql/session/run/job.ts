@@ -1,5 +1,5 @@
 /** A statement to run, and the circumstances in which it runs. */
-import type { Datum } from '../../types/datum.ts';
+import type { BoundParameters } from './bound-parameters.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { Portal } from './portal.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
@@ -9,7 +9,7 @@ import type { Variables } from '../../binder/variables.ts';
 export interface Job {
   readonly text: string;
   readonly parsed: ParsedStatement;
-  readonly parameters: readonly Datum[];
+  readonly parameters: BoundParameters;
   readonly prepared?: PreparedStatement;
   readonly portal?: Portal;
   /** Variables of the routine that contains the statement. */
@@ -24,6 +24,4 @@ export interface RunMode {
   readonly isLast: boolean;
   /** True if the statement is both the first and the last. Outside a transaction block, it runs in autocommit mode. */
   readonly isAlone: boolean;
-  /** Prevents an automatic retry, after an action that cannot be repeated. */
-  readonly pin: () => void;
 }

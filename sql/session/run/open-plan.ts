@@ -13,6 +13,9 @@ import { executionOf } from './execution.ts';
 import type { HistoricalReads } from './historical-reads.ts';
 import { RowStream } from './row-stream.ts';
 import { isPartOfLoad } from './statement-route.ts';
+import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { OutdatedDraws } from '../conflicts/draw-order.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -24,6 +27,8 @@ export interface Opening {
   /** True for one of a long series of writes, made by a routine or a bulk load. */
   readonly isOneOfMany?: boolean;
   readonly hold?: Execution['hold'];
+  /** True if a restart of the statement would replace all values that the transaction has drawn. */
+  readonly ownsDraws?: boolean;
 }
 
 /** Starts executing a plan. Returns undefined if a latest read turns out to need a snapshot. */
@@ -34,6 +39,7 @@ export function openPlan(
 ): Steps<RowStream | undefined> {
   if (plan.avoidsLockWaits) ctx.statement?.advisor?.exempt();
   if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
+  ctx.block?.drawOrder.noteUses(plan.columnUses);
   const opened = open(ctx, plan, opening);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
@@ -70,10 +76,23 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     const opened = new RowStream(running, memory, new Yielder(ctx));
     // Fetch the first batch before the columns are sent, so that errors that restart the statement surface here.
     yield* opened.prefetch();
+    const { block } = ctx;
+    if (opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true)
+      yield* restartIfOutdated(block, opened);
     rows = opened;
     return rows;
   } finally {
     if (rows === undefined) memory.end();
+  }
+}
+
+/** The commit would check the draws too (TXN-27). A restart is cheaper, and keeps the statement's locks. */
+function* restartIfOutdated({ drawOrder, txn }: TransactionBlock, rows: RowStream): Steps<void> {
+  try {
+    yield* drawOrder.check(txn);
+  } catch (error) {
+    rows.close();
+    throw error instanceof OutdatedDraws ? new KvError('snapshot_moved', error.message) : error;
   }
 }
 

@@ -9,10 +9,15 @@
 import { assert } from '../../../src/base/assert.ts';
 import type { Row } from '../../types/datum.ts';
 import type { BoundStatement, PipelineSink, ResultSink } from '../session-api.ts';
+import type { ResultColumn } from '../../types/result-column.ts';
 
 /** The result of a batched statement. `undefined` means that it did not run and had no effect. */
 export type PipelineOutcome =
-  | { readonly tag: string; readonly row?: Row | undefined }
+  | {
+      readonly tag: string;
+      readonly row?: Row | undefined;
+      readonly columns?: readonly ResultColumn[] | undefined;
+    }
   | { readonly error: unknown }
   | undefined;
 
@@ -37,6 +42,7 @@ export async function runPipeline(
     if (outcome === undefined) {
       error = await failureOf(ports.runSingle(statement, results));
     } else if ('tag' in outcome) {
+      if (outcome.columns !== undefined) results.columns(outcome.columns);
       if (outcome.row !== undefined) await results.row(outcome.row);
       results.complete(outcome.tag);
     } else {

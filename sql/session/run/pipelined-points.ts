@@ -25,6 +25,7 @@ import type { RowRoute } from './statement-route.ts';
 import { ONLY_STATEMENT, countRoute } from './statement-route.ts';
 import { rowsOfTag } from '../stats/statement-tracker.ts';
 import { fromKv } from '../../errors/from-kv.ts';
+import { parametersOf } from './extended-protocol.ts';
 
 /** The routes that can be batched. */
 const KINDS: Readonly<Partial<Record<RowRoute, PipelineKind>>> = {
@@ -45,10 +46,11 @@ export class PipelinedPoints {
     return call && KINDS[call.route];
   }
 
-  #callOf({ statement, parameters }: BoundStatement): PointCall | undefined {
+  #callOf(bound: BoundStatement): PointCall | undefined {
     const ctx = this.#ctx;
-    const prepared = ctx.prepared.get(statement);
+    const prepared = ctx.prepared.get(bound.statement);
     if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
+    const parameters = parametersOf(prepared, bound);
     const call = pointCallOf(ctx, { prepared, parameters }, ONLY_STATEMENT, 0);
     const write = call?.plan.rowWrite;
     // A refused batch would lose the numbers that it has taken from sequences.
@@ -119,7 +121,11 @@ export class PipelinedPoints {
         const isCancelled = each.status === 'rejected' && i === failed && ctx.signal.aborted;
         return isCancelled ? { error: each.reason as unknown } : undefined;
       }
-      return { tag: each.value === undefined ? 'SELECT 0' : 'SELECT 1', row: each.value };
+      return {
+        tag: each.value === undefined ? 'SELECT 0' : 'SELECT 1',
+        row: each.value,
+        columns: must(calls[i]).plan.columns,
+      };
     });
   }
 
@@ -140,11 +146,13 @@ export class PipelinedPoints {
       if (!each.value) return undefined;
       ctx.noteCommit(must(programs[i]).commitTs);
       ctx.shared.changes.add(write.table.tableId, 1);
-      return { tag: write.tag(1), row: columns && sent[i]?.row };
+      return { tag: write.tag(1), row: columns && sent[i]?.row, columns };
     });
   }
 
-  /** Returns the writes to send, up to the first INSERT that fails. That INSERT reports its error when it runs alone. */
+  /**
+   * Returns the writes to send, up to the first INSERT that fails. That INSERT reports its error when it runs alone.
+   */
   *#writesOf(calls: readonly PointCall[]): Steps<readonly LeaderWrite[]> {
     const writes: LeaderWrite[] = [];
     for (const call of calls) {

@@ -18,9 +18,10 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { sameType, containsObjectNames } from '../../types/sql-type.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
-import { isReady, planKey } from './plan-cache.ts';
+import { planKey } from './plan-cache.ts';
 import { HistoricalReads, planForHistoricalSchema } from './historical-reads.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
+import { readyPlanFor } from './prepared-statement.ts';
 import type { Portal } from './portal.ts';
 import { RowStream } from './row-stream.ts';
 import { Yielder } from '../../exec/operator.ts';
@@ -45,10 +46,13 @@ import { withNames } from './binding.ts';
 import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
+import type { BoundParameters, WithValues } from './bound-parameters.ts';
+import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
+import { noDraws } from '../conflicts/draw-order.ts';
 
 export interface Source {
   readonly text: string;
-  readonly declaredTypes: readonly (SqlType | undefined)[];
+  declaredTypes: readonly (SqlType | undefined)[];
   /** Offset of the statement in `text`, which may contain several statements. Defaults to 0. */
   readonly start?: number | undefined;
   /** Variables of the routine that contains the statement. */
@@ -59,10 +63,12 @@ export interface Source {
   key?: PlanKey | undefined;
 }
 
+/** A plan with parameter values that were decoded for it. */
+export type Executable = WithValues<Plan>;
+
 /** A statement that is ready to run. `plan` is a function because a restart may have to plan again. */
 interface Planned {
-  readonly plan: () => Steps<Plan>;
-  readonly parameters: readonly Datum[];
+  readonly plan: () => Steps<Executable>;
   readonly past: HistoricalReads | undefined;
 }
 
@@ -70,12 +76,15 @@ interface Planned {
 type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments'>;
 
 /** The parts of a job that are needed to evaluate its AS OF SYSTEM TIME clauses. */
-type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters' | 'prepared'>;
+type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
 
 interface Start extends Planned {
   surroundings: MessageContext;
   /** Whether the most recent plan modifies data. */
   isWriting: boolean;
+  /** True for a client's statement if the transaction drew no sequence number or clock reading before it. */
+  readonly ownsDraws: boolean;
+  attempts: number;
 }
 
 /** A statement that has started, with the stream of its rows. */
@@ -131,60 +140,65 @@ export class PlannedRunner {
   *#openPortal(portal: Portal, statement: PlannedStatement, mode: RunMode): Steps<Opened> {
     const { prepared, parameters } = portal;
     const { text, parsed } = prepared;
-    const past = parsed && this.historicalReadsOf({ text, parsed, parameters, prepared });
-    const plan = (): Steps<Plan> => this.#planPrepared(portal, statement, past);
-    return yield* this.start({ plan, parameters, past }, mode);
+    const past = parsed && this.historicalReadsOf({ text, parsed, parameters });
+    const plan = (): Steps<Executable> => this.#planPrepared(portal, statement, past);
+    return yield* this.start({ plan, past }, mode);
   }
 
   *openCursor(job: Job, query: Query, mode: RunMode): Steps<Opened> {
     const source = { ...partOf(job), isCursor: true };
-    const { parameters } = job;
     const past = this.historicalReadsOf(job);
-    const plan = (): Steps<Plan> => this.plan(source, query, past);
-    return yield* this.start({ plan, parameters, past }, { ...mode, maxRows: 1 });
+    const plan = (): Steps<Executable> =>
+      withValues(source, job.parameters, () => this.plan(source, query, past));
+    return yield* this.start({ plan, past }, { ...mode, maxRows: 1 });
   }
 
   /** Plans the query of CREATE TABLE AS without running it. `runPart` later runs the statement that fills the table. */
   *planPart(job: Job, statement: PlannedStatement): Steps<Plan> {
-    return yield* this.planNow(job, statement, partOf(job));
+    const source = partOf(job);
+    return (yield* withValues(source, job.parameters, () => this.planNow(job, statement, source)))
+      .plan;
   }
 
   /** Runs a statement derived from the job's own, such as the INSERT of CREATE TABLE AS. Returns the command tag. */
   *runPart(job: Job, statement: PlannedStatement, mode: RunMode): Steps<string> {
     const past = this.historicalReadsOf(job);
     // Bypass the plan cache, where this text is the key of the query's plan.
-    const plan = (): Steps<Plan> => this.plan(partOf(job), statement, past, {});
-    const { parameters } = job;
-    const { rows } = yield* this.start({ plan, parameters, past }, { ...mode, maxRows: 0 });
+    const source = partOf(job);
+    const plan = (): Steps<Executable> =>
+      withValues(source, job.parameters, () => this.plan(source, statement, past, {}));
+    const { rows } = yield* this.start({ plan, past }, { ...mode, maxRows: 0 });
     const tag = rows.tag(0);
     rows.close();
     return tag;
   }
 
   *#planPrepared(
-    { prepared, parameters }: Pick<Portal, 'prepared' | 'parameters'>,
+    { prepared, parameters: bound }: Pick<Portal, 'prepared' | 'parameters'>,
     statement: PlannedStatement,
     past: HistoricalReads | undefined,
-  ): Steps<Plan> {
-    const { ready } = prepared;
+  ): Steps<Executable> {
     const isShared = past === undefined && this.#ctx.block?.catalog.isPrivate !== true;
-    const plan =
-      isShared && ready !== undefined && isReady(ready, this.#ctx.settings)
-        ? ready.known.plan
-        : yield* this.#planAgain(prepared, statement, past);
+    const ready = isShared ? readyPlanFor(prepared, bound, this.#ctx.settings) : undefined;
+    const generic =
+      ready === undefined
+        ? yield* this.#planAgain(prepared, bound, statement, past)
+        : { plan: ready.known.plan, parameters: bound.values };
     const isQuery = statement.kind === 'query' && past === undefined;
-    const isForThese = isQuery && needsCustomPlan(plan, parameters);
-    return isForThese ? yield* this.plan(prepared, statement, past, { values: parameters }) : plan;
+    if (!isQuery || !needsCustomPlan(generic.plan, generic.parameters)) return generic;
+    const once = { values: generic.parameters };
+    return yield* planLike(generic, prepared, (source) => this.plan(source, statement, past, once));
   }
 
   *#planAgain(
     prepared: PreparedStatement,
+    bound: BoundParameters,
     statement: PlannedStatement,
     past: HistoricalReads | undefined,
-  ): Steps<Plan> {
-    const plan = yield* this.plan(prepared, statement, past);
+  ): Steps<Executable> {
+    const made = yield* withValues(prepared, bound, () => this.plan(prepared, statement, past));
     const { description } = prepared;
-    if (description !== undefined && !hasSameColumns(description, plan)) {
+    if (description !== undefined && !hasSameColumns(description, made.plan)) {
       throw new SqlError(
         SQLSTATE.FEATURE_NOT_SUPPORTED,
         'cached plan must not change result type',
@@ -192,10 +206,10 @@ export class PlannedRunner {
       );
     }
     const ready = this.#readyPlanOf(prepared);
-    if (ready?.known.plan !== plan) return plan;
+    if (ready?.known.plan !== made.plan) return made;
     prepared.ready = ready;
     this.#ctx.kept.unnamed.note(prepared);
-    return plan;
+    return made;
   }
 
   /** Returns the cache entry of a statement that has just been planned, or undefined if its plan was not cached. */
@@ -263,7 +277,7 @@ export class PlannedRunner {
     const { text, parsed } = prepared;
     return parsed === undefined || parsed.parameterCount > 0
       ? this.plan(prepared, statement)
-      : this.planNow({ text, parsed, parameters: [] }, statement, prepared);
+      : this.planNow({ text, parsed, parameters: NO_PARAMETERS }, statement, prepared);
   }
 
   /** Returns a plan that will be inspected but not run. */
@@ -285,10 +299,10 @@ export class PlannedRunner {
    * Opens the statement's historical reads, which the caller must close. Returns undefined if it has no AS OF SYSTEM
    * TIME clause.
    */
-  historicalReadsOf({ text, parsed, parameters, prepared }: AsOfJob): HistoricalReads | undefined {
+  historicalReadsOf({ text, parsed, parameters }: AsOfJob): HistoricalReads | undefined {
     if (parsed.asOf === undefined) return undefined;
-    const { parameterTypes = [] } = prepared?.description ?? {};
-    return new HistoricalReads(this.#ctx, parsed.asOf, { text, parameters, parameterTypes });
+    const source = { text, parameters: parameters.values, parameterTypes: parameters.types };
+    return new HistoricalReads(this.#ctx, parsed.asOf, source);
   }
 
   /**
@@ -296,19 +310,9 @@ export class PlannedRunner {
    * statements share a plan.
    */
   *#runLifted(job: Job, statement: PlannedStatement, mode: RunMode): Steps<string | undefined> {
-    const whole = job.text.slice(job.parsed.start, job.parsed.end);
-    const lifted = job.prepared === undefined ? liftLiterals(whole) : undefined;
     const past = this.historicalReadsOf(job);
-    const prepared = lifted === undefined ? undefined : yield* this.#liftedPlan(lifted, past);
-    const plan =
-      prepared === undefined
-        ? (): Steps<Plan> =>
-            job.prepared === undefined
-              ? this.plan(sourceOf(job), statement, past)
-              : this.#planPrepared({ prepared: job.prepared, parameters }, statement, past)
-        : prepared.plan;
-    const parameters = prepared?.parameters ?? job.parameters;
-    const { rows, columns } = yield* this.start({ plan, parameters, past }, mode);
+    const plan = (): Steps<Executable> => this.#planJob(job, statement, past);
+    const { rows, columns } = yield* this.start({ plan, past }, mode);
     try {
       if (columns !== undefined) mode.sink.columns(columns);
       yield* rows.send(mode.sink, 0);
@@ -318,6 +322,25 @@ export class PlannedRunner {
     }
   }
 
+  /** Each attempt decodes the lifted literals again, because its plan may infer other types for them (TXN-28). */
+  *#planJob(
+    job: Job,
+    statement: PlannedStatement,
+    past: HistoricalReads | undefined,
+  ): Steps<Executable> {
+    const { text, parsed, prepared, parameters } = job;
+    if (prepared !== undefined)
+      return yield* this.#planPrepared({ prepared, parameters }, statement, past);
+    const lifted = liftLiterals(text.slice(parsed.start, parsed.end));
+    const shared = lifted && (yield* this.#liftedPlan(lifted, past));
+    return (
+      shared ?? {
+        plan: yield* this.plan(sourceOf(job), statement, past),
+        parameters: parameters.values,
+      }
+    );
+  }
+
   /**
    * Plans a statement whose literals were lifted. Returns undefined if it must run as written, which also gives an
    * error its correct message and position.
@@ -325,7 +348,7 @@ export class PlannedRunner {
   *#liftedPlan(
     lifted: LiftedStatement,
     past: HistoricalReads | undefined,
-  ): Steps<Pick<Planned, 'plan' | 'parameters'> | undefined> {
+  ): Steps<Executable | undefined> {
     const source: Source = {
       text: lifted.text,
       declaredTypes: Array.from(lifted.kinds, kindType),
@@ -346,7 +369,7 @@ export class PlannedRunner {
       if (ready !== undefined && parsed?.cutNames === undefined) {
         this.#ctx.kept.pointTexts.note(lifted, ready);
       }
-      return { plan: () => this.plan(source, statement, past), parameters };
+      return { plan, parameters };
     } catch (error) {
       if (error instanceof SqlError) return undefined;
       throw error;
@@ -358,13 +381,15 @@ export class PlannedRunner {
    * remaining rows are fetched.
    */
   *start(statement: Planned, mode: RunMode): Steps<Opened> {
-    const { plan, parameters, past } = statement;
+    const { plan, past } = statement;
+    const { block, recorder, routines } = this.#ctx;
     const start: Start = {
       plan,
-      parameters,
       past,
       surroundings: { isAlone: mode.isAlone, isSuspending: mode.maxRows > 0 },
       isWriting: false,
+      ownsDraws: block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning,
+      attempts: 0,
     };
     const isWriting = (): boolean => start.isWriting;
     try {
@@ -379,8 +404,11 @@ export class PlannedRunner {
 
   *#attempt(start: Start): Steps<Opened> {
     const ctx = this.#ctx;
+    if (start.attempts++ > 0 && start.ownsDraws && ctx.block?.drawOrder.hasDrawn === true)
+      ctx.block.drawOrder.draws = noDraws(ctx.time.renew());
     for (;;) {
-      const plan = yield* planForHistoricalSchema(start.past, start.plan);
+      const { plan, parameters } = yield* start.plan();
+      if (start.past !== undefined && !(yield* start.past.matchesSchema(plan))) continue;
       start.isWriting = !plan.isReadOnly;
       if (ctx.tally !== undefined && !ctx.routines.isRunning) ctx.tracker.notePlan(plan);
       const { surroundings } = start;
@@ -389,7 +417,7 @@ export class PlannedRunner {
         ctx.beginBlock(false, { isQuery: surroundings.isAlone && plan.isReadOnly });
       }
       checkReadOnly(ctx, plan);
-      const rows = yield* this.#open(plan, start);
+      const rows = yield* this.#open(plan, parameters, start);
       if (rows !== undefined) {
         countRoute(ctx, route);
         return { rows, columns: plan.columns, plan };
@@ -398,12 +426,32 @@ export class PlannedRunner {
     }
   }
 
-  #open(plan: Plan, { parameters, surroundings, past }: Start): Steps<RowStream | undefined> {
+  #open(
+    plan: Plan,
+    parameters: readonly Datum[],
+    { surroundings, past, ownsDraws }: Start,
+  ): Steps<RowStream | undefined> {
     const ctx = this.#ctx;
     ctx.sequences.begin(sequenceNames(ctx));
     ctx.advisory.beginStatement();
-    return openPlan(ctx, plan, { parameters, past, isSuspending: surroundings.isSuspending });
+    return openPlan(ctx, plan, {
+      parameters,
+      past,
+      ownsDraws,
+      isSuspending: surroundings.isSuspending,
+    });
   }
+}
+
+/** Plans a statement once more, with the parameter types and values of an earlier plan. */
+export function planLike(
+  { plan, parameters: values }: Executable,
+  { text, start, variables }: Source,
+  make: (source: Source) => Steps<Plan>,
+): Steps<Executable> {
+  const types = plan.parameterTypes;
+  const source = { text, start, variables, declaredTypes: types };
+  return withValues(source, { values, types }, () => make(source));
 }
 
 /** Returns the planning source for a statement of a Query message, with its literals as written. */

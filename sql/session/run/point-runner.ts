@@ -1,7 +1,7 @@
 /**
- * The fast path for single-row statements that specify their key (sql/plan/points/point-plan.ts). It uses plain calls from
- * message to response, and no promise unless something has to wait. Other statements, and those that
- * need a second attempt, take the general path (planned-runner.ts).
+ * The fast path for single-row statements that specify their key (sql/plan/points/point-plan.ts). It uses plain calls
+ * from message to response, and no promise unless something has to wait. Other statements, and those that need a second
+ * attempt, take the general path (planned-runner.ts).
  *
  * A result of `false` means that the general path must run the statement from the start. It has then had no effect,
  * except that an INSERT may have used up a sequence number.
@@ -21,12 +21,12 @@ import type { FormatContext } from '../../types/format-context.ts';
 import { programTriggers } from './program-triggers.ts';
 import { SentProgram, checkedInsertOf } from './row-program.ts';
 import { NO_ROW } from '../../compile/frame.ts';
-import { must } from '../../../src/base/assert.ts';
+import { assert, must } from '../../../src/base/assert.ts';
 import { gatewayProgramContext } from '../evaluation/no-session.ts';
 import { executionOf } from './execution.ts';
 import { liftedValues } from './lifted-literals.ts';
 import type { Portal } from './portal.ts';
-import { isReady } from './plan-cache.ts';
+import { readyPlanFor } from './prepared-statement.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
@@ -38,6 +38,8 @@ import { canRestart, forgetUnobservedReads, rewind } from './statement-restart.t
 import type { RowRoute, MessageContext, RouteContext } from './statement-route.ts';
 import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
 import { abandonBlock, commitBlock, endCommitted } from '../statements/transaction-statements.ts';
+import type { SessionMark } from '../state/session-mark.ts';
+import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 
 /** A single-row statement whose plan is cached. */
 export interface PointCall {
@@ -45,8 +47,6 @@ export interface PointCall {
   readonly planKey: string;
   readonly route: RowRoute;
   readonly parameters: readonly Datum[];
-  /** True in the simple query protocol, where the row description is sent before the rows. */
-  readonly isDescribed: boolean;
   /** The row limit of the Execute message, or 0. */
   readonly maxRows: number;
 }
@@ -84,7 +84,7 @@ export class PointRunner {
     if (route === undefined) return undefined;
     try {
       const parameters = liftedValues(lifted, plan.parameterTypes, this.evalContext());
-      return { plan, planKey, route, parameters, isDescribed: true, maxRows: 0 };
+      return { plan, planKey, route, parameters, maxRows: 0 };
     } catch (error) {
       // The general path reports the error, with its position.
       if (error instanceof SqlError) return undefined;
@@ -100,13 +100,16 @@ export class PointRunner {
     const { block, tracker, query } = this.#ctx;
     tracker.begin(query, undefined, call.plan);
     const start = block && { mark: block.txn.mark() };
+    const session = markSession(this.#ctx);
+    block?.drawOrder.noteUses(call.plan.columnUses);
     const failed = (error: unknown): MaybePromise<boolean> => {
-      return this.#beginAgain(error, { block, start }, sink);
+      return this.#beginAgain(error, { block, start, session }, sink);
     };
     const done = attempt(() => this.#take(call, sink), failed);
-    if (block === undefined) return done;
     return thenMaybe(done, (isDone) => {
-      if (isDone) block.isFresh = false;
+      if (!isDone) rewindSession(this.#ctx, session);
+      else if (block !== undefined) block.isFresh = false;
+      else assert(this.#ctx.block === undefined, 'a single-row route left a transaction open');
       return isDone;
     });
   }
@@ -248,16 +251,18 @@ export class PointRunner {
     from: {
       readonly block: TransactionBlock | undefined;
       readonly start: StatementStart | undefined;
+      readonly session: SessionMark;
     },
     sink: ResultSink,
   ): MaybePromise<false> {
     const ctx = this.#ctx;
-    const { block, start } = from;
+    const { block, start, session } = from;
     // If the transaction block was ended in the meantime, leave the session's state alone.
     if (ctx.block !== block) throw error;
-    if (canRestart(error)) return thenMaybe(rewind(ctx, error, 'newest', start), () => false);
-    if (start !== undefined) forgetUnobservedReads(block, start.mark, error);
-    const unit = unitAt(ctx, 0);
+    if (canRestart(error) && canRewindSession(ctx, session, 'restart'))
+      return thenMaybe(rewind(ctx, error, 'newest', start), () => false);
+    if (start !== undefined) forgetUnobservedReads(ctx, session, start, error);
+    const unit = unitAt(ctx, 0, session);
     const failure = fromKv(error);
     if (unit?.canRetry(failure, sink) !== true) throw error;
     unit.restart(failure, sink);
@@ -306,12 +311,12 @@ function commit(ctx: SessionContext, block: TransactionBlock): MaybePromise<void
 
 /** Sends the statement's row, if it has result columns, and its command tag. */
 function respond(
-  { plan: { columns }, isDescribed, maxRows }: PointCall,
+  { plan: { columns }, maxRows }: PointCall,
   row: Row | undefined,
   tag: string,
   sink: ResultSink,
 ): MaybePromise<true> {
-  if (isDescribed && columns !== undefined) sink.columns(columns);
+  if (columns !== undefined) sink.columns(columns);
   if (row === undefined || columns === undefined) {
     sink.complete(tag);
     return true;
@@ -342,15 +347,16 @@ function attempt(
  */
 export function pointCallOf(
   ctx: RouteContext,
-  { prepared: { ready }, parameters }: Pick<Portal, 'prepared' | 'parameters'>,
+  { prepared, parameters }: Pick<Portal, 'prepared' | 'parameters'>,
   surroundings: Pick<MessageContext, 'isAlone'>,
   maxRows: number,
 ): PointCall | undefined {
-  if (ready === undefined || !isReady(ready, ctx.settings)) return undefined;
+  const ready = readyPlanFor(prepared, parameters, ctx.settings);
+  if (ready === undefined) return undefined;
   const { planKey, known } = ready;
   const { plan } = known;
   const route = rowRouteOf(ctx, plan, surroundings);
-  return route && { plan, planKey, route, parameters, isDescribed: false, maxRows };
+  return route && { plan, planKey, route, parameters: parameters.values, maxRows };
 }
 
 /** Builds the row program to send to the row's leader. */

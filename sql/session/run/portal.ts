@@ -2,7 +2,7 @@
  * A portal is a prepared statement with its parameters bound, plus its remaining rows if it was suspended at a row
  * limit. A cursor is a portal created by DECLARE.
  */
-import type { Datum } from '../../types/datum.ts';
+import type { BoundParameters } from './bound-parameters.ts';
 import type { CursorRows } from './cursor-rows.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
@@ -20,10 +20,12 @@ export interface Declared {
 export class Portal {
   readonly name: string;
   readonly prepared: PreparedStatement;
-  readonly parameters: readonly Datum[];
+  readonly parameters: BoundParameters;
   readonly declared: Declared | undefined;
   /** True while the portal is executing. It must not be closed during that time. */
   isRunning = false;
+  /** How often FETCH, MOVE or CLOSE has been applied to the portal. */
+  uses = 0;
   /** False once the transaction of a cursor WITH HOLD has committed. */
   isOfTransaction = true;
   rows: RowStream | undefined;
@@ -41,7 +43,7 @@ export class Portal {
   constructor(
     name: string,
     prepared: PreparedStatement,
-    parameters: readonly Datum[],
+    parameters: BoundParameters,
     declared?: Declared,
   ) {
     this.name = name;

@@ -3,6 +3,10 @@ import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { PlanKey, ReadyPlan } from './plan-cache.ts';
 import type { PreparedDescription } from '../session-api.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { BoundParameters } from './bound-parameters.ts';
+import { fit } from './bound-parameters.ts';
+import { isReady } from './plan-cache.ts';
 
 export interface PreparedStatement {
   readonly text: string;
@@ -12,11 +16,23 @@ export interface PreparedStatement {
   readonly parsed: ParsedStatement | undefined;
   /** The parameter types in the Parse message. Set only for the unnamed statement. */
   readonly typeOids?: readonly number[] | undefined;
-  readonly declaredTypes: readonly (SqlType | undefined)[];
+  /** The types that the client declared. `keepingTypes` replaces them after a schema change. */
+  declaredTypes: readonly (SqlType | undefined)[];
   /** Parameter types and result columns, cached when the statement is first described. */
   description: PreparedDescription | undefined;
   /** The plan that the statement last ran with. */
   ready?: ReadyPlan | undefined;
   /** The plan cache key, maintained by planned-runner.ts. */
   key?: PlanKey | undefined;
+}
+
+/** Returns the plan that the statement last ran with, if it is still valid and can take these values (TXN-28). */
+export function readyPlanFor(
+  { ready }: PreparedStatement,
+  { types }: Pick<BoundParameters, 'types'>,
+  settings: Settings,
+): ReadyPlan | undefined {
+  const isUsable =
+    ready !== undefined && isReady(ready, settings) && fit(types, ready.known.plan.parameterTypes);
+  return isUsable ? ready : undefined;
 }

@@ -10,16 +10,19 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { KvMark } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { KvError, SchemaMismatch, isAbort } from '../../../src/base/kv/kv-errors.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { meterOf } from '../../../src/base/kv/meter.ts';
 import { cancellationOf } from '../../../src/base/cancellation.ts';
 import type { SessionWith } from '../state/session-context.ts';
+import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
+import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 
 const RESTARTS_MAX = 20;
+
+type RestartContext = RewindableSession &
+  SessionWith<'advisory' | 'block' | 'shared.catalogCache' | 'shared.env'>;
 
 /** The point to which the transaction is rolled back when a statement restarts. */
 export interface StatementStart {
@@ -36,17 +39,15 @@ const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCou
  * schema.
  */
 export function* restarting<T>(
-  ctx: SessionWith<
-    'advisory' | 'block' | 'recorder' | 'signal' | 'slots' | 'shared.catalogCache' | 'shared.env'
-  >,
+  ctx: RestartContext & SessionWith<'recorder' | 'signal'>,
   attempt: () => Steps<T>,
   isWriting: () => boolean = () => false,
 ): Steps<T> {
   let block: TransactionBlock | undefined;
   let start = BLOCK_START;
   const { drawCount } = ctx.recorder;
-  const { changeCount } = ctx.slots;
   for (let restarts = 0; ; restarts++) {
+    const session = markSession(ctx);
     // An attempt that started as a latest read may have opened a transaction block since the last iteration.
     if (ctx.block !== undefined && ctx.block !== block) {
       block = ctx.block;
@@ -56,10 +57,15 @@ export function* restarting<T>(
       return yield* attempt();
     } catch (error) {
       const isOfBlock = block !== undefined && ctx.block === block;
-      if (restarts >= RESTARTS_MAX || !canRestart(error) || ctx.slots.changeCount !== changeCount) {
-        if (isOfBlock) forgetUnobservedReads(block, start.mark, error);
+      if (
+        restarts >= RESTARTS_MAX ||
+        !canRestart(error) ||
+        !canRewindSession(ctx, session, 'restart')
+      ) {
+        if (isOfBlock) forgetUnobservedReads(ctx, session, start, error);
         throw error;
       }
+      rewindSession(ctx, session);
       ctx.recorder.undoDraws(drawCount);
       const meter = meterOf(cancellationOf(ctx.signal));
       if (meter !== undefined) meter.retries++;
@@ -80,7 +86,7 @@ export function canRestart(error: unknown): error is KvError {
  * snapshot.
  */
 export function rewind(
-  ctx: SessionWith<'advisory' | 'block' | 'shared.catalogCache' | 'shared.env'>,
+  ctx: RestartContext,
   error: KvError,
   schema: 'newest' | 'snapshot' | 'moved',
   { mark, catalogMark }: StatementStart = BLOCK_START,
@@ -115,22 +121,16 @@ function isSnapshotSchemaOlder(
   return error.foundVersion < (shared.catalogCache.byId(error.tableId)?.version ?? 0);
 }
 
-/** Errors that reveal nothing about the data read. Conflicts and deadlocks also qualify, but arrive as `KvError`. */
-const REVEALS_NO_DATA: ReadonlySet<string> = new Set([
-  SQLSTATE.QUERY_CANCELED,
-  SQLSTATE.LOCK_NOT_AVAILABLE,
-]);
-
 /**
- * Removes a failed statement's reads from the read set if its error reveals nothing about them. If a savepoint revives
- * the transaction, those reads cannot cause a conflict.
+ * TXN-26: a failed statement's reads stay in the read set, because the client may have learned from its error or its
+ * notices. The exception is a statement that was aborted before it had any effect. If a savepoint revives the
+ * transaction, its reads cannot cause another conflict.
  */
 export function forgetUnobservedReads(
-  block: TransactionBlock | undefined,
-  mark: KvMark,
+  ctx: RestartContext,
+  session: SessionMark,
+  { mark }: StatementStart,
   error: unknown,
 ): void {
-  const isSilent =
-    error instanceof KvError || (error instanceof SqlError && REVEALS_NO_DATA.has(error.sqlState));
-  if (isSilent) block?.txn.forgetReads(mark);
+  if (isAbort(error) && canRewindSession(ctx, session, 'restart')) ctx.block?.txn.forgetReads(mark);
 }

@@ -3,23 +3,26 @@
  *
  * A retry unit is an autocommit statement, or a transaction block that either began in the current message or has so
  * far run only statements that read no data, such as BEGIN, SET and SAVEPOINT. A unit that aborts with a serialization
- * conflict runs again from its first statement, provided that none of its results has left the node. It is retried at
- * most 10 times, and for at most 5 seconds.
+ * conflict runs again from its first statement, provided that none of its results has left the node, and that the
+ * session can be rewound (TXN-25). It is retried at most 10 times, and for at most 5 seconds.
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { isSerializationFailure } from '../conflicts/conflict-site.ts';
 import { recordConflict } from '../stats/record-conflict.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SettingsMark } from '../settings/settings.ts';
+import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
+import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 import type { BlockStart } from '../transaction/block-marks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { ConflictRecords } from '../stats/record-conflict.ts';
+import { noDraws } from '../conflicts/draw-order.ts';
 
-type RetryContext = Pick<
-  SessionContext,
-  'beginBlock' | 'block' | 'contention' | 'leaveBlock' | 'settings' | 'signal' | 'statement'
-> & { readonly shared: ConflictRecords };
+type RetryContext = RewindableSession &
+  Pick<
+    SessionContext,
+    'beginBlock' | 'block' | 'contention' | 'leaveBlock' | 'signal' | 'statement' | 'time'
+  > & { readonly shared: ConflictRecords };
 
 const RETRIES_MAX = 10;
 const RETRY_MS = 5000;
@@ -28,33 +31,27 @@ export class RetryUnit {
   /** Index of the unit's first statement in the message. */
   readonly index: number;
   readonly #ctx: RetryContext;
-  readonly #settings: SettingsMark;
+  readonly #mark: SessionMark;
   /** The still unused transaction block that the unit continues. Undefined if the unit starts outside a block. */
   readonly #block: TransactionBlock | undefined;
-  /** The savepoints that `#block` had when the unit began. A failed attempt does not keep them. */
-  readonly #savepoints: BlockStart['savepoints'] | undefined;
+  /** The modes and savepoints that `#block` had when the unit began. A failed attempt does not keep them. */
+  readonly #start: BlockStart | undefined;
   readonly #startMs: number;
   #retries = 0;
-  /**
-   * True once the unit has done something that cannot be repeated, such as consuming COPY data or preparing a
-   * statement.
-   */
-  isPinned = false;
 
-  constructor(ctx: RetryContext, index: number) {
+  constructor(ctx: RetryContext, index: number, mark: SessionMark) {
     this.index = index;
     this.#ctx = ctx;
-    this.#settings = ctx.settings.mark();
+    this.#mark = mark;
     this.#block = ctx.block;
-    if (ctx.block?.hasSavepoints === true)
-      this.#savepoints = ctx.block.start(ctx.settings).savepoints;
+    this.#start = ctx.block?.start();
     this.#startMs = ctx.shared.env.clock.monotonicMs();
   }
 
   canRetry(error: unknown, sink: ResultSink): boolean {
     if (!(error instanceof SqlError) || error.retry !== 'transaction') return false;
-    if (this.isPinned || this.#retries >= RETRIES_MAX || sink.hasSentResults()) return false;
-    if (this.#ctx.signal.aborted) return false;
+    if (this.#retries >= RETRIES_MAX || sink.hasSentResults()) return false;
+    if (this.#ctx.signal.aborted || !canRewindSession(this.#ctx, this.#mark, 'retry')) return false;
     return this.#ctx.shared.env.clock.monotonicMs() - this.#startMs < RETRY_MS;
   }
 
@@ -67,25 +64,34 @@ export class RetryUnit {
     sink.discardResults();
     const failed = ctx.block;
     failed?.rollback();
-    ctx.settings.rollbackTo(this.#settings);
+    rewindSession(ctx, this.#mark);
+    const now = ctx.time.renew();
     ctx.contention.noteConflict();
-    const before = this.#block;
-    if (before === undefined) {
+    const [before, start] = [this.#block, this.#start];
+    if (before === undefined || start === undefined) {
       failed?.releaseMemory();
       ctx.leaveBlock('retry');
       return;
     }
     before.rollback();
-    const block = ctx.beginBlock(before.isExplicit, before);
+    const { isExplicit, isReadOnly, savepoints } = start;
+    const block = ctx.beginBlock(isExplicit, { isReadOnly, asOf: before.asOf, insteadOf: before });
+    block.drawOrder.draws = noDraws(now);
     failed?.releaseMemory();
-    block.adopt(before, this.#savepoints ?? []);
+    block.adopt(before, savepoints);
   }
 }
 
 /**
  * Returns the retry unit that starts at statement `index`, or undefined if the transaction has already done work that
- * cannot be replayed.
+ * cannot be replayed. `mark` is the session's state before that statement, if it has already begun.
  */
-export function unitAt(ctx: RetryContext, index: number): RetryUnit | undefined {
-  return ctx.block === undefined || ctx.block.isFresh ? new RetryUnit(ctx, index) : undefined;
+export function unitAt(
+  ctx: RetryContext,
+  index: number,
+  mark?: SessionMark,
+): RetryUnit | undefined {
+  return ctx.block === undefined || ctx.block.isFresh
+    ? new RetryUnit(ctx, index, mark ?? markSession(ctx))
+    : undefined;
 }

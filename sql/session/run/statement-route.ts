@@ -11,6 +11,7 @@ import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { UTF8 } from '../../types/text/encoding.ts';
 import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
+import { wantsNewerSnapshot } from './newer-snapshot.ts';
 
 export type RouteContext = SessionWith<
   'block' | 'roles' | 'routines' | 'settings' | 'temporary' | 'shared.leaderRuns'
@@ -76,6 +77,7 @@ export function rowRouteOf(
     return isTried ? 'row at its leader' : 'row in its own transaction';
   }
   if (!block.isExplicit || block.isFailed || block.catalog.isPrivate) return undefined;
+  if (wantsNewerSnapshot(ctx)) return undefined;
   if ((block.isReadOnly && !isReadOnly) || isPartOfLoad(block, plan)) return undefined;
   // A rollback to a savepoint would drop a deferred statement, and its predicted row count would never be checked.
   const isDeferred =

@@ -47,6 +47,7 @@ export class UnnamedStatements {
     // The description is older than the plan if the schema has changed since Parse.
     const { plan, bytes } = ready.known;
     if (description?.parameterTypes !== plan.parameterTypes) return;
+    if (prepared.declaredTypes.filter(Boolean).length > typeOids.filter(Boolean).length) return;
     this.#byText.set(text, { prepared: copyOf(prepared), bytes });
   }
 

@@ -20,7 +20,7 @@ import type { UpcomingStatement } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { executionOf } from './execution.ts';
-import { isReady } from './plan-cache.ts';
+import { readyPlanFor } from './prepared-statement.ts';
 import { rowRouteOf } from './statement-route.ts';
 
 /** The prediction looks at no more statements than this, including those that only read. */
@@ -34,8 +34,11 @@ export function* upcomingLocks(
   let reading: SessionEvalContext | undefined;
   let count = 0;
   for (const upcoming of statements) {
-    const { ready, description } = ctx.prepared.get(upcoming.statement) ?? {};
-    if (ready === undefined || description === undefined || !isReady(ready, ctx.settings)) return;
+    const prepared = ctx.prepared.get(upcoming.statement);
+    if (prepared?.description === undefined) return;
+    const { description } = prepared;
+    const ready = readyPlanFor(prepared, { types: description.parameterTypes }, ctx.settings);
+    if (ready === undefined) return;
     const { plan } = ready.known;
     if (rowRouteOf(ctx, plan, { isAlone: false }) !== 'row in the block') return;
     if (++count > STATEMENTS_MAX) return;

@@ -14,7 +14,6 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { SetAside } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { SequenceHooks } from '../../functions/session-hooks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -22,6 +21,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SequenceAllocator } from './sequence-allocator.ts';
 import { SequenceChanged } from './sequence-allocator.ts';
 import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
+import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { DrawOrder } from '../conflicts/draw-order.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -59,18 +60,20 @@ const TAKE_MAX = 1024;
 /** Maximum number of times that one operation looks up a sequence again after finding it changed. */
 const LOOKUPS_MAX = 100;
 
-/** Gives a replayed statement the values that it drew before. */
-interface DrawRecorder {
-  draw<T>(source: string, fresh: () => T): T;
+interface DrawingSession {
+  readonly shared: { readonly kv: Pick<KvClient, 'now'> };
+  readonly block: { readonly drawOrder: DrawOrder } | undefined;
+  /** Gives a replayed statement the values that it drew before. */
+  readonly recorder: { drawOrdered<T>(source: string, fresh: () => T): T };
+  allocatorOf(sequence: SequenceDescriptor): SequenceAllocator;
 }
 
 export class SequenceState implements SequenceHooks {
-  readonly #allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator;
+  readonly #ctx: DrawingSession;
   /** The value of `currval` by sequence id: the last value that this session received or set. */
   #current = new Map<number, bigint>();
   /** True if a mark refers to `#current`, which must then be copied before it is changed. */
   #isMarked = false;
-  readonly #recorder: DrawRecorder;
   /** Id of the sequence that `nextval` was last called for. */
   #lastId: number | undefined;
   #names: SequenceNames | undefined;
@@ -81,12 +84,8 @@ export class SequenceState implements SequenceHooks {
   /** Sequences that this statement has confirmed to exist, by id. */
   readonly #existing = new Map<number, SequenceDescriptor>();
 
-  constructor(
-    allocatorOf: (sequence: SequenceDescriptor) => SequenceAllocator,
-    recorder: DrawRecorder,
-  ) {
-    this.#allocatorOf = allocatorOf;
-    this.#recorder = recorder;
+  constructor(ctx: DrawingSession) {
+    this.#ctx = ctx;
   }
 
   mark(): SequenceMark {
@@ -94,14 +93,8 @@ export class SequenceState implements SequenceHooks {
     return { current: this.#current, lastId: this.#lastId };
   }
 
-  /** Restores `currval` and `lastval` to `start`, for a replay of the transaction. */
-  beginReplay(start: SequenceMark): SetAside {
-    const restore = ({ current, lastId }: SequenceMark): void => {
-      [this.#current, this.#lastId, this.#isMarked] = [current, lastId, true];
-    };
-    const before = this.mark();
-    restore(start);
-    return { keep: () => undefined, undo: () => restore(before) };
+  rewind({ current, lastId }: SequenceMark): void {
+    [this.#current, this.#lastId, this.#isMarked] = [current, lastId, true];
   }
 
   #currentToChange(): Map<number, bigint> {
@@ -133,7 +126,7 @@ export class SequenceState implements SequenceHooks {
       const lastUsed = taken?.values[next - 1];
       if (taken === undefined || lastUsed === undefined || next >= taken.values.length) continue;
       try {
-        yield* wait(this.#allocatorOf(sequence.descriptor).giveBack(sequence, taken, lastUsed));
+        yield* wait(this.#ctx.allocatorOf(sequence.descriptor).giveBack(sequence, taken, lastUsed));
       } catch (error) {
         // The sequence has changed or is unreachable. Values that are not returned only leave a gap.
         if (!(error instanceof SequenceChanged) && !(error instanceof KvError)) throw error;
@@ -148,7 +141,7 @@ export class SequenceState implements SequenceHooks {
 
   nextval(name: string): bigint {
     const pool = this.#pool(name, 'Uw');
-    const { id } = pool.sequence.descriptor;
+    const { id, version } = pool.sequence.descriptor;
     const record = evaluationRecord();
     const action = `nextval ${id}`;
     const known = record?.replay(action) as bigint | undefined;
@@ -156,7 +149,11 @@ export class SequenceState implements SequenceHooks {
     // routine called in between may have taken a later value.
     if (known !== undefined) return known;
     const next = (): bigint => this.#next(name, pool);
-    const value = isBroken('TXN-21 nextval') ? next() : this.#recorder.draw(action, next);
+    // A replay must not reuse the numbers of a sequence that has been restarted or altered since.
+    const source = `${action} ${version}`;
+    const value = isBroken('TXN-21 nextval')
+      ? next()
+      : this.#ctx.recorder.drawOrdered(source, next);
     record?.add(action, value);
     this.#currentToChange().set(id, value);
     this.#lastId = id;
@@ -260,7 +257,7 @@ export class SequenceState implements SequenceHooks {
 
   *#findRow(name: string): Steps<void> {
     const { descriptor } = this.#pool(name, undefined).sequence;
-    this.#rows.set(descriptor.id, yield* wait(this.#allocatorOf(descriptor).read(descriptor)));
+    this.#rows.set(descriptor.id, yield* wait(this.#ctx.allocatorOf(descriptor).read(descriptor)));
   }
 
   *#findSerial(table: string, column: string, id: string): Steps<void> {
@@ -273,8 +270,10 @@ export class SequenceState implements SequenceHooks {
    */
   *#take(name: string, pool: Pool, rows: number | undefined): Steps<void> {
     const count = Math.min(rows ?? Math.max(pool.takenCount, 1), TAKE_MAX);
+    const { block, shared } = this.#ctx;
+    block?.drawOrder.noteSequence(pool.sequence.descriptor, shared.kv.now());
     pool.taken = yield* this.#retryIfChanged(name, pool, () =>
-      this.#allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count),
+      this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count),
     );
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;
@@ -286,7 +285,7 @@ export class SequenceState implements SequenceHooks {
     { value, isCalled, action }: { value: bigint; isCalled: boolean; action: string },
   ): Steps<void> {
     yield* this.#retryIfChanged(name, pool, () =>
-      this.#allocatorOf(pool.sequence.descriptor).setValue(pool.sequence, value, isCalled),
+      this.#ctx.allocatorOf(pool.sequence.descriptor).setValue(pool.sequence, value, isCalled),
     );
     // Discard the values allocated before `setval`, which must not be used after it.
     pool.taken = undefined;

@@ -28,6 +28,13 @@ type Values = ReadonlyMap<string, string>;
 export interface SettingsMark {
   readonly current: Values;
   readonly session: Values;
+  readonly lastCustom: CustomName | undefined;
+}
+
+/** The defined custom settings as a linked list, newest first. */
+interface CustomName {
+  readonly name: string;
+  readonly previous: CustomName | undefined;
 }
 
 /** The user and settings with which a statement runs. */
@@ -98,9 +105,12 @@ export class Settings {
   #session: Values = new Map();
   #config: SessionConfig | undefined;
   #hasTemporary = false;
-  /** Custom settings that have ever had a value. After a reset they read as empty instead of unknown. */
-  readonly #customNames = new Set<string>();
-  #hiddenNames: Set<string> | undefined;
+  /**
+   * Custom settings that have ever had a value. After a reset they read as empty instead of unknown. A name maps to
+   * false if only a run that was rewound has set it.
+   */
+  readonly #customNames = new Map<string, boolean>();
+  #lastCustom: CustomName | undefined;
   /** OID of the role that the running routine acts as, for SECURITY DEFINER. */
   #definer: number | undefined;
   /** True inside a security-restricted operation. See `enterRestricted`. */
@@ -155,8 +165,15 @@ export class Settings {
     const own = this.#current.get(key) ?? this.#defaults.get(key) ?? this.#serverValues.get(key);
     if (own !== undefined) return own;
     if (BLOCK_SETTINGS.includes(key)) return this.get(`default_${key}`);
-    const isCustom = this.#customNames.has(key) && this.#hiddenNames?.has(key) !== true;
+    const isCustom = this.#customNames.get(key) === true;
     return settingDefinition(key)?.defaultValue ?? (isCustom ? '' : undefined);
+  }
+
+  /** The isolation level that the client, its role or its database has chosen. Undefined if none has. */
+  get chosenIsolation(): string | undefined {
+    const chosen = (key: string): string | undefined =>
+      this.#current.get(key) ?? this.#defaults.get(key);
+    return chosen('transaction_isolation') ?? chosen('default_transaction_isolation');
   }
 
   show(name: string): string {
@@ -337,7 +354,7 @@ export class Settings {
   }
 
   mark(): SettingsMark {
-    return { current: this.#current, session: this.#session };
+    return { current: this.#current, session: this.#session, lastCustom: this.#lastCustom };
   }
 
   rollbackTo(mark: SettingsMark): void {
@@ -345,18 +362,14 @@ export class Settings {
     this.#change(mark.current);
   }
 
-  /** The number of custom settings that the session has defined, which serves as a mark for `hideCustomSince`. */
-  get customCount(): number {
-    return this.#customNames.size;
-  }
-
-  /**
-   * Makes the custom settings that were defined after the first `count` unknown, until they are set again or the
-   * returned function is called. A rollback does not forget them, but a replay must.
-   */
-  hideCustomSince(count: number): () => void {
-    this.#hiddenNames = new Set([...this.#customNames].slice(count));
-    return () => (this.#hiddenNames = undefined);
+  /** Like `rollbackTo`, but also restores which custom settings are defined. A rollback does not forget those. */
+  rewind(mark: SettingsMark): void {
+    this.rollbackTo(mark);
+    if (mark.lastCustom === this.#lastCustom) return;
+    for (const name of this.#customNames.keys()) this.#customNames.set(name, false);
+    this.#lastCustom = mark.lastCustom;
+    for (let each = mark.lastCustom; each; each = each.previous)
+      this.#customNames.set(each.name, true);
   }
 
   /** Discards the values of SET LOCAL after the transaction has committed. */
@@ -401,15 +414,20 @@ export class Settings {
   }
 
   #addCustomName(name: string): void {
-    this.#hiddenNames?.delete(name);
-    if (this.#customNames.has(name)) return;
+    const isDefined = this.#customNames.get(name);
+    if (isDefined === true) return;
+    if (isDefined === undefined) this.#takeRoomFor(name);
+    this.#customNames.set(name, true);
+    this.#lastCustom = { name, previous: this.#lastCustom };
+  }
+
+  #takeRoomFor(name: string): void {
     if (this.#customNames.size >= CUSTOM_SETTINGS_MAX) {
       throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many settings', {
         detail: `A session can define at most ${CUSTOM_SETTINGS_MAX} custom settings.`,
       });
     }
     this.#memory.takeOrThrow(ENTRY_BYTES + name.length, 'a setting');
-    this.#customNames.add(name);
   }
 
   /**
@@ -527,7 +545,7 @@ function sharedPath(
   return path;
 }
 
-function bytesOf({ current, session }: SettingsMark): number {
+function bytesOf({ current, session }: Pick<SettingsMark, 'current' | 'session'>): number {
   return bytesBeyond(current, NO_VALUES) + bytesBeyond(session, current);
 }
 

@@ -3,22 +3,39 @@
  * a transaction. So is the literal `'now'`, whether it is parsed within the transaction or before it begins (as a bound
  * parameter or a literal of a cached plan).
  */
+import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { SessionEnv } from '../session-env.ts';
 
-export class MessageTime {
-  readonly #clock: SessionEnv['clock'];
-  #statementMs: number;
-  #transactionMs: number | undefined;
+/** A reading of the time of day, in Unix milliseconds, and the cluster's clock at that reading. */
+export interface Moment {
+  readonly ms: number;
+  readonly ts: Timestamp;
+}
 
-  constructor({ clock }: SessionEnv) {
+type ClusterClock = Pick<KvClient, 'now' | 'timeOfDay'>;
+
+export class MessageTime {
+  /** The arrival of the message being processed. A replay sets the one that each statement had when it first ran. */
+  statement: Moment;
+  readonly #clock: SessionEnv['clock'];
+  readonly #kv: ClusterClock;
+  #transaction: Moment | undefined;
+
+  constructor({ clock }: SessionEnv, kv: ClusterClock) {
     this.#clock = clock;
-    this.#statementMs = clock.wallMs();
+    this.#kv = kv;
+    this.statement = this.read();
+  }
+
+  read(): Moment {
+    return { ms: this.#kv.timeOfDay(this.#clock.wallMs()), ts: this.#kv.now() };
   }
 
   /** Records the arrival time of a client message. */
   received(): void {
-    this.#statementMs = this.#clock.wallMs();
-    this.#transactionMs ??= this.#statementMs;
+    this.statement = this.read();
+    this.#transaction ??= this.statement;
   }
 
   /**
@@ -26,25 +43,20 @@ export class MessageTime {
    * message.
    */
   answered(): void {
-    this.#transactionMs = undefined;
+    this.#transaction = undefined;
   }
 
-  /** Arrival time of the message being processed, in Unix milliseconds. */
+  /** Gives a rerun the present time, as if its message had only now arrived. */
+  renew(): Moment {
+    return (this.#transaction = this.statement = this.read());
+  }
+
   get statementMs(): number {
-    return this.#statementMs;
+    return this.statement.ms;
   }
 
-  /** A replay sets the time that each statement had when it first ran. */
-  set statementMs(ms: number) {
-    this.#statementMs = ms;
-  }
-
-  /**
-   * Arrival time of the first message since `answered`, in Unix milliseconds. A transaction that begins now uses it for
-   * `now()`.
-   */
-  get transactionMs(): number {
-    this.#transactionMs ??= this.#clock.wallMs();
-    return this.#transactionMs;
+  /** The arrival of the first message since `answered`. A transaction that begins now uses it for `now()`. */
+  get transaction(): Moment {
+    return (this.#transaction ??= this.read());
   }
 }

@@ -12,7 +12,6 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
-import type { SeededRandom } from '../../functions/math/seeded-random.ts';
 import type { AdvisoryLocks } from '../transaction/advisory-locks.ts';
 import type { StatementRecorder } from '../conflicts/statement-recorder.ts';
 import type { ContentionRecord } from '../run/contention-record.ts';
@@ -46,6 +45,9 @@ import type { Steps } from '../../../src/base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
 import type { SessionSlots } from '../replication/session-slots.ts';
+import type { Effects } from './effects.ts';
+import type { SessionMark } from './session-mark.ts';
+import type { SessionRandom } from './session-random.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -125,8 +127,7 @@ export interface SessionContext {
   readonly tracker: StatementTracker;
   /** Counts the rows that the statement reads. Undefined if it is not tracked, and while earlier ones are replayed. */
   readonly tally: ScanTally | undefined;
-  /** Prevents an automatic retry of the running transaction. */
-  readonly pin: () => void;
+  readonly effects: Effects;
   /** Aborted by a cancel request, by `statement_timeout` and by the end of the session. */
   readonly signal: AbortSignal;
   /** Cancelled when the client has closed its side of the connection. It may still read the results. */
@@ -158,12 +159,10 @@ export interface SessionContext {
   readonly offloader: Offloader | undefined;
   /** The node's spill files. */
   readonly scratch: ScratchFiles | undefined;
-  /** The session's own random generator, once `setseed()` has been called. */
-  readonly random: SeededRandom | undefined;
+  readonly random: SessionRandom;
   pauseIfDue(): Promise<void> | undefined;
   /** Measures the session's use of the cluster and of spill files, until the returned function is called. */
   measure(meter: Meter): () => void;
-  seedRandom(seed: number): void;
   ctids(): CtidNumbers;
   /**
    * Returns the newest time at which this node can serve follower reads, in microseconds since 2000-01-01 UTC. It stays
@@ -171,6 +170,65 @@ export interface SessionContext {
    */
   followerReadMicros(): bigint;
 }
+
+/**
+ * The members that a rerun has no rule for (TXN-25). `SessionState` compiles only if there is none, so a new member
+ * must either join `SessionMark` or be listed below with its reason.
+ */
+export type WithoutRerunRule = Exclude<
+  keyof SessionContext,
+  keyof SessionMark | Transactional | ReportsEffects | OfOneRun | Unobservable | Stateless
+>;
+
+/** A rollback of the transaction or of the statement restores these. */
+type Transactional = 'block' | 'notifications' | 'roles' | 'clientPrivileges' | 'temporary';
+/** These report to `effects` every change that a rollback does not undo. */
+type ReportsEffects = 'advisory' | 'prepared' | 'slots' | 'lastCommitTs' | 'noteCommit';
+/** These describe the running message or statement, and each run sets them up again. */
+type OfOneRun =
+  | 'time'
+  | 'routines'
+  | 'triggers'
+  | 'recorder'
+  | 'replayer'
+  | 'sink'
+  | 'query'
+  | 'statement'
+  | 'signal'
+  | 'followerReadMicros';
+/** Caches, accounting and statistics. No result depends on their history, apart from the arbitrary `ctid` values. */
+type Unobservable =
+  | 'keptMemory'
+  | 'kept'
+  | 'contention'
+  | 'tracker'
+  | 'tally'
+  | 'slice'
+  | 'scratch'
+  | 'measure'
+  | 'reportIndexBuild'
+  | 'ctids';
+/** Services and operations that keep no state of their own that a statement could change. */
+type Stateless =
+  | 'shared'
+  | 'options'
+  | 'allocatorOf'
+  | 'beginBlock'
+  | 'ensureBlock'
+  | 'leaveBlock'
+  | 'presentBlock'
+  | 'inBlock'
+  | 'inputEnd'
+  | 'closing'
+  | 'notice'
+  | 'warn'
+  | 'reportTruncatedNames'
+  | 'kvOfPlans'
+  | 'openSystemRows'
+  | 'related'
+  | 'pause'
+  | 'pauseIfDue'
+  | 'offloader';
 
 /** Some members of a session, such as `SessionWith<'block' | 'shared.kv'>`. */
 export type SessionWith<K extends keyof SessionContext | `shared.${keyof SharedState}`> = Pick<

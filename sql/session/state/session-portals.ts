@@ -19,10 +19,19 @@ const PORTALS_MAX = 1000;
 /** Estimated size of a portal's operators. They account for their rows separately. */
 const PORTAL_BYTES = 4096;
 
+export interface PortalsMark {
+  /** The named portals that were open, each with its number of uses. */
+  readonly uses: readonly (readonly [Portal, number])[];
+  readonly generatedNames: number;
+}
+
+const NO_USES: PortalsMark['uses'] = [];
+
 export class SessionPortals {
   readonly #byName = new ChurnMap<string, Portal>();
   readonly #numbers = new Map<Portal, number>();
   #last = 0;
+  #generatedNames = 0;
   #budget: MemoryBudget | undefined;
   readonly #memory: SessionMemory;
 
@@ -42,6 +51,36 @@ export class SessionPortals {
     const portal = this.#byName.get(name);
     if (portal !== undefined) return portal;
     throw new SqlError(SQLSTATE.INVALID_CURSOR_NAME, `cursor "${name}" does not exist`);
+  }
+
+  /** Returns a cursor that a statement is about to move or close. No rerun can undo that. */
+  use(name: string): Portal {
+    const portal = this.mustGet(name);
+    portal.uses++;
+    return portal;
+  }
+
+  /** Returns an unused name for a cursor that a routine opens. */
+  generateName(): string {
+    for (;;) {
+      const name = `<unnamed portal ${++this.#generatedNames}>`;
+      if (!this.#byName.has(name)) return name;
+    }
+  }
+
+  mark(): PortalsMark {
+    const hasNamed = this.#byName.size > (this.#byName.has('') ? 1 : 0);
+    const uses = hasNamed ? Array.from(this.all(), (each) => [each, each.uses] as const) : NO_USES;
+    return { uses, generatedNames: this.#generatedNames };
+  }
+
+  /** A cursor that was opened after the mark does not matter, because the rollback closes it. */
+  canRewind({ uses }: PortalsMark): boolean {
+    return uses.every(([portal, count]) => portal.uses === count);
+  }
+
+  rewind({ generatedNames }: PortalsMark): void {
+    this.#generatedNames = generatedNames;
   }
 
   /** Returns the key of the row of `table` that the cursor is on, for WHERE CURRENT OF. */
@@ -150,7 +189,7 @@ export class SessionPortals {
 }
 
 function bytesOf({ name, prepared, parameters }: Portal): number {
-  return PORTAL_BYTES + name.length + prepared.text.length + rowBytes(parameters);
+  return PORTAL_BYTES + name.length + prepared.text.length + rowBytes(parameters.values);
 }
 
 function* none(): Steps<void> {

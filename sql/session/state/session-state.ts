@@ -13,7 +13,6 @@ import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
-import { SeededRandom } from '../../functions/math/seeded-random.ts';
 import { AdvisoryLocks } from '../transaction/advisory-locks.ts';
 import { StatementRecorder } from '../conflicts/statement-recorder.ts';
 import { ContentionRecord } from '../run/contention-record.ts';
@@ -54,7 +53,7 @@ import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { IndexProgress } from '../activity/known-session.ts';
 import type { Meter } from '../../../src/base/kv/meter.ts';
-import type { NewBlock, SessionContext } from './session-context.ts';
+import type { NewBlock, SessionContext, WithoutRerunRule } from './session-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -62,11 +61,13 @@ import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
 import { SessionSlots } from '../replication/session-slots.ts';
+import { Effects } from './effects.ts';
+import { SessionRandom } from './session-random.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
 
-export class SessionState implements SessionContext {
+export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
   readonly options: SessionOptions;
   readonly settings: Settings;
@@ -83,6 +84,7 @@ export class SessionState implements SessionContext {
   block: TransactionBlock | undefined;
   readonly triggers: SessionTriggers = new TriggerRunner(this);
   readonly recorder: StatementRecorder = new StatementRecorder(this);
+  readonly effects = new Effects(this.recorder);
   readonly tracker: StatementTracker = new StatementTracker(this);
   readonly kvOfPlans: Execution['kv'] = {
     clusterVersion: () => this.shared.kv.clusterVersion(),
@@ -93,7 +95,7 @@ export class SessionState implements SessionContext {
   indexBuild: IndexProgress | undefined;
   lastCommitTs: Timestamp | undefined;
   readonly startedMs: number;
-  random: SeededRandom | undefined;
+  readonly random = new SessionRandom();
   readonly inputEnd = new Cancellation();
   readonly contention = new ContentionRecord();
   readonly openSystemRows = (): RowSource => openSystemRows(this);
@@ -113,7 +115,6 @@ export class SessionState implements SessionContext {
   clientSink: ResultSink | undefined;
   clientQuery = '';
   statement: BlockStatement | undefined;
-  pin: () => void = () => undefined;
 
   #ctids: CtidNumbers | undefined;
   #ownSequences: SequenceAllocator | undefined;
@@ -136,8 +137,11 @@ export class SessionState implements SessionContext {
     this.prepared = new SessionStatements(this.keptMemory);
     this.portals = new SessionPortals(this.keptMemory);
     this.settings = new Settings(options.user, serverSettings, user, this.keptMemory);
-    this.settings.onReported = (name, value) => this.sink?.parameter(name, value);
-    this.time = new MessageTime(shared.env);
+    this.settings.onReported = (name, value) => {
+      this.effects.noteMessage();
+      this.sink?.parameter(name, value);
+    };
+    this.time = new MessageTime(shared.env, shared.kv);
     this.slice = new TimeSlice(shared.env);
     this.scratch = shared.scratch;
     this.offloader = shared.callRunner && new SessionOffloader(shared.callRunner, this);
@@ -147,7 +151,7 @@ export class SessionState implements SessionContext {
       this.kept = temporaryPlans(shared.catalogCache, this.temporary, shared.cacheMemory);
       this.settings.useTemporary();
     });
-    this.sequences = new SequenceState((sequence) => this.allocatorOf(sequence), this.recorder);
+    this.sequences = new SequenceState(this);
     this.related = relatedTables(this);
     this.advisory = new AdvisoryLocks(this);
     this.notifications = new Notifications(this);
@@ -288,7 +292,7 @@ export class SessionState implements SessionContext {
       {
         txn,
         catalog,
-        startMs: insteadOf?.startMs ?? this.time.transactionMs,
+        start: insteadOf?.drawOrder.draws.start ?? this.time.transaction,
         advisory: this.advisory,
         portals: this.portals,
         notifications: this.notifications,
@@ -328,10 +332,6 @@ export class SessionState implements SessionContext {
     };
   }
 
-  seedRandom(seed: number): void {
-    this.random = new SeededRandom(seed);
-  }
-
   ctids(): CtidNumbers {
     return (this.#ctids ??= new CtidNumbers(this.keptMemory, this.shared.env.random));
   }
@@ -363,6 +363,8 @@ export class SessionState implements SessionContext {
     // INFO messages are always sent, so the setting `info` has the same effect as `notice`.
     const { minMessageLevel } = this.settings.config;
     const min = minMessageLevel === 'info' ? 'notice' : minMessageLevel;
-    if (MESSAGE_LEVELS.indexOf(level) >= MESSAGE_LEVELS.indexOf(min)) sink.notice(notice);
+    if (MESSAGE_LEVELS.indexOf(level) < MESSAGE_LEVELS.indexOf(min)) return;
+    this.effects.noteMessage();
+    sink.notice(notice);
   }
 }

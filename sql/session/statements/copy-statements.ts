@@ -51,6 +51,7 @@ import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { expressionsOfWrite } from '../../plan/changes/write-calls.ts';
 import { requireExecutePrivilege, routineIdsOf } from '../../routines/execute-checks.ts';
 import type { ExecutionContext } from '../run/execution.ts';
+import { insertUsesOf } from '../../plan/column-uses.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -100,6 +101,7 @@ function* copyToTable(
     () => currentTargetTable(ctx, name, references),
     () => true,
   );
+  ctx.block?.drawOrder.noteUses(insertUsesOf({ table, tree }));
   return yield* copyIn(ctx, call, { table, tree, references }, format);
 }
 
@@ -210,7 +212,7 @@ function* copyIn(
   yield* scope.begin();
   const writer = yield* writerInto(ctx, { ...into, scope }, ordinals, evalContext);
   // The client sends the data only once, so the transaction can no longer be retried automatically.
-  mode.pin();
+  ctx.effects.noteLasting('it read COPY data');
   const input = mode.sink.copyIn(format.format, ordinals.length);
   const target = { writer, ordinals, defaults, where, triggers: ctx.triggers };
   const count = yield* copyFrom(target, input, format, ports);

@@ -101,7 +101,7 @@ export function* fetchFrom(
   statement: FetchCursor,
   mode: RunMode,
 ): Steps<string> {
-  const portal = ctx.portals.mustGet(statement.name);
+  const portal = ctx.portals.use(statement.name);
   const { sink } = mode;
   portal.isRunning = true;
   try {
@@ -130,10 +130,11 @@ export function fetchedColumns(
 
 export function closeCursors(ctx: Pick<SessionContext, 'portals'>, { name }: CloseCursor): string {
   if (name === undefined) {
+    for (const portal of ctx.portals.all()) if (!portal.isRunning) ctx.portals.use(portal.name);
     ctx.portals.closeIdle();
     return 'CLOSE CURSOR ALL';
   }
-  ctx.portals.mustGet(name);
+  ctx.portals.use(name);
   ctx.portals.close(name);
   return 'CLOSE CURSOR';
 }

@@ -55,7 +55,7 @@ export function* runDatabaseStatement(
   if (isOwnTransaction) {
     // Commit immediately, regardless of what the client sends before the next Sync.
     yield* commitBlock(ctx);
-    mode.pin();
+    ctx.effects.noteLasting('it changed a database');
   }
   return tag;
 }

@@ -15,9 +15,9 @@ import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { JSON_TYPE } from '../../types/sql-type.ts';
 import type { ExplainOptions } from '../run/explain-options.ts';
 import { explainOptions } from '../run/explain-options.ts';
-import type { PlannedRunner } from '../run/planned-runner.ts';
+import type { Executable, PlannedRunner } from '../run/planned-runner.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
-import { sourceOf } from '../run/planned-runner.ts';
+import { planLike, sourceOf } from '../run/planned-runner.ts';
 import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -26,11 +26,13 @@ import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
+import { withValues } from '../run/bound-parameters.ts';
 
 interface Call {
   readonly job: Job;
   readonly statement: PlannedStatement;
   readonly mode: RunMode;
+  readonly generic: Executable;
 }
 
 interface Analyzed {
@@ -51,18 +53,24 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
     );
   }
   const source = job.prepared ?? sourceOf(job);
-  const generic = yield* planned.planNow(job, statement, source);
-  const route = routeOf(ctx, generic, ONLY_STATEMENT);
+  const generic = yield* withValues(source, job.parameters, () =>
+    planned.planNow(job, statement, source),
+  );
+  const route = routeOf(ctx, generic.plan, ONLY_STATEMENT);
   const instruments = { clock: ctx.shared.env.clock, meter: meterFor(own) };
   // Show the plan that an execution would use.
   const isCustom =
     statement.kind === 'query' &&
     job.parsed.asOf === undefined &&
-    needsCustomPlan(generic, job.parameters);
-  const once = { instruments, values: isCustom ? job.parameters : undefined };
-  const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode }, once);
+    needsCustomPlan(generic.plan, generic.parameters);
+  const once = { instruments, values: isCustom ? generic.parameters : undefined };
+  const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode, generic }, once);
   const { plan, analysis } = !options.isAnalyzed
-    ? { plan: yield* planned.planNow(job, statement, source, once) }
+    ? {
+        plan: (yield* planLike(generic, source, (same) =>
+          planned.planNow(job, statement, same, once),
+        )).plan,
+      }
     : yield* metered(ctx, options.hasBuffers && mode.isLast, instruments, run);
   mode.sink.columns(explainColumns(options));
   for (const line of plan.explain({ ...options, route, analysis }))
@@ -119,29 +127,30 @@ function* metered(
 
 function* analyze(
   planned: PlannedRunner,
-  { job, statement, mode }: Call,
-  once: { readonly instruments: Instruments; readonly values: Job['parameters'] | undefined },
+  { job, statement, mode, generic }: Call,
+  once: {
+    readonly instruments: Instruments;
+    readonly values: Executable['parameters'] | undefined;
+  },
 ): Steps<Analyzed> {
   const { clock, meter } = once.instruments;
-  const { parameters } = job;
   const source = job.prepared ?? sourceOf(job);
   const past = planned.historicalReadsOf(job);
   const begin = clock.monotonicMs();
   let planningMs = 0;
   let usage = new Usage();
   // This is called again each time the statement restarts.
-  const make = function* (): Steps<Plan> {
+  const make = function* (): Steps<Executable> {
     const from = clock.monotonicMs();
-    const plan = yield* planned.plan(source, statement, past, once);
+    const plan = yield* planLike(generic, source, (same) =>
+      planned.plan(same, statement, past, once),
+    );
     planningMs += clock.monotonicMs() - from;
     usage = new Usage();
     meter.charged = [usage];
     return plan;
   };
-  const { rows, plan } = yield* planned.start(
-    { plan: make, parameters, past },
-    { ...mode, maxRows: 0 },
-  );
+  const { rows, plan } = yield* planned.start({ plan: make, past }, { ...mode, maxRows: 0 });
   let count = 0;
   try {
     while ((yield* rows.next()) !== undefined) count++;

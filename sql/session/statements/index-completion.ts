@@ -13,7 +13,6 @@ import type { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { BuildLock, abandonIndex, publishIndex } from '../../objects/table/indexes/index-build.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { execPorts } from '../run/execution.ts';
-import type { RunMode } from '../run/job.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import { commitBlock } from './transaction-statements.ts';
 import { buildKey } from '../../catalog/store/catalog-keys.ts';
@@ -35,14 +34,12 @@ function* isComplete(
  * Commits the transaction that created the index, then backfills and publishes the index. A failure after the commit
  * drops the index again.
  */
-export function* completeIndex(ctx: SessionContext, build: NamedBuild, mode: RunMode): Steps<void> {
+export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<void> {
   const { kv } = ctx.shared;
   const { signal } = ctx;
   const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId));
   try {
     yield* commitBlock(ctx);
-    // The index is committed, so the statement must not be retried automatically.
-    mode.pin();
     // It is safe to take the build lock only now, because the sweeper never treats a new build as abandoned.
     yield* wait(hold.renew());
     const format = new SessionEvalContext(ctx);

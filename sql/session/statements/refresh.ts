@@ -10,10 +10,10 @@ import { TableWriter } from '../../exec/tables/table-writer.ts';
 import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
 import type { Refresh } from '../../parser/ast/ast-maintenance.ts';
 import type { Query } from '../../parser/ast/ast.ts';
-import type { Plan } from '../../plan/statement-planner.ts';
+import { NO_PARAMETERS, withValues } from '../run/bound-parameters.ts';
 import { selectOf } from '../../objects/view/create-view.ts';
 import { execPorts, lockOptions } from '../run/execution.ts';
-import type { PlannedRunner } from '../run/planned-runner.ts';
+import type { Executable, PlannedRunner } from '../run/planned-runner.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
@@ -66,12 +66,10 @@ function* writeRows(
     write,
   }: { readonly view: TableDescriptor; readonly mode: RunMode; readonly write: typeof fillRows },
 ): Steps<number> {
-  const plan = (): Steps<Plan> =>
-    planned.plan({ text: '', declaredTypes: [] }, queryOf(view), undefined, {});
-  const { rows } = yield* planned.start(
-    { plan, parameters: [], past: undefined },
-    { ...mode, maxRows: 0 },
-  );
+  const source = { text: '', declaredTypes: [] };
+  const plan = (): Steps<Executable> =>
+    withValues(source, NO_PARAMETERS, () => planned.plan(source, queryOf(view), undefined, {}));
+  const { rows } = yield* planned.start({ plan, past: undefined }, { ...mode, maxRows: 0 });
   const { txn, isExplicit: isInBlock } = must(ctx.block);
   const memory = ctx.keptMemory.forStatement();
   try {

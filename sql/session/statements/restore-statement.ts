@@ -62,12 +62,12 @@ export function* runRestore(
   const database =
     options.text('database') ?? must(databaseWithOid(ctx.roles, shared.catalogCache.database)).name;
   const dropsForeignKeys = options.flag('drop_foreign_keys');
-  const parameterTypes = job.prepared ? describeRestore(job.prepared).parameterTypes : [];
-  const asOf = clause && asOfTimestamp(ctx, clause, { ...job, parameterTypes });
+  const { values: parameters, types: parameterTypes } = job.parameters;
+  const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
 
   const snapshot = yield* wait(backups.open(location, { asOf, key: options.text('key'), signal }));
   try {
-    mode.pin();
+    ctx.effects.noteLasting('it ran RESTORE');
     const micros = microsOfTimestamp(snapshot.ts);
     const time = encodeText(TIMESTAMPTZ, micros, ctx.settings.config.format);
     const yielder = new Yielder(execPorts(ctx));

@@ -18,6 +18,7 @@ import { makeEditor } from './session-editor.ts';
 import { updateWriteRefusals } from '../../objects/publication/write-refusals.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
+import { mayBeNewerThanSnapshot } from '../run/newer-snapshot.ts';
 
 interface SchemaChange {
   readonly tag: string;
@@ -54,6 +55,17 @@ export function* runSchemaChange(
     );
   }
   const builds: NamedBuild[] = [];
+  let mayAdvance = block.txn.snapshotTs !== undefined;
+  /** A name that does not resolve may be newer than the snapshot, so the statement restarts once at a new one. */
+  const applyOrRestart = function* (editor: SchemaEditor): Steps<void> {
+    try {
+      yield* apply(editor);
+    } catch (error) {
+      if (!mayAdvance || !mayBeNewerThanSnapshot(ctx, error)) throw error;
+      mayAdvance = false;
+      throw new KvError('snapshot_moved', 'another transaction changed the schema');
+    }
+  };
   const attempt = function* (): Steps<void> {
     // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
     const notices: Notice[] = [];
@@ -64,14 +76,14 @@ export function* runSchemaChange(
       buildLater: isAlone ? (build) => builds.push(build) : undefined,
     });
     if (!block.isReadOnly) yield* rebuildGraphIfStale(editor);
-    yield* ctx.routines.around([], apply(editor));
+    yield* ctx.routines.around([], applyOrRestart(editor));
     yield* propagateToChildren(editor);
     yield* updateWriteRefusals(editor);
     for (const notice of notices) ctx.notice(mode.sink, notice);
   };
   yield* restarting(ctx, attempt);
   if (block.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
-  for (const build of builds) yield* completeIndex(ctx, build, mode);
+  for (const build of builds) yield* completeIndex(ctx, build);
   return tag;
 }
 

@@ -140,6 +140,7 @@ export function* discard(
     SessionContext,
     | 'advisory'
     | 'block'
+    | 'effects'
     | 'ensureBlock'
     | 'notifications'
     | 'portals'
@@ -149,9 +150,8 @@ export function* discard(
     | 'temporary'
   >,
   statement: Discard,
-  mode: RunMode,
 ): Steps<string> {
-  mode.pin();
+  ctx.effects.noteLasting('it ran DISCARD');
   if (statement.what === 'all') {
     requireNoTransactionBlock(ctx, 'DISCARD ALL');
     ctx.portals.closeIdle();

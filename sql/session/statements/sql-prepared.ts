@@ -25,13 +25,8 @@ import type { Runner } from './runner.ts';
 /** Estimated size of a statement's syntax tree and plan, per character of its text. */
 const BYTES_PER_CHARACTER = 64;
 
-export function* prepareFromSql(
-  runner: Runner,
-  statement: Prepare,
-  job: Job,
-  mode: RunMode,
-): Steps<string> {
-  mode.pin();
+export function* prepareFromSql(runner: Runner, statement: Prepare, job: Job): Steps<string> {
+  runner.ctx.effects.noteLasting('it ran PREPARE');
   yield* runner.ctx.prepared.keep(statement.name, preparedOf(runner, statement, job));
   return 'PREPARE';
 }
@@ -103,21 +98,22 @@ export function* executedJob(runner: Runner, statement: Execute, job: Job): Step
     );
   }
   const evalContext = new SessionEvalContext(ctx);
-  const parameters: Datum[] = [];
+  const values: Datum[] = [];
   for (const [i, arg] of statement.args.entries()) {
     const value = ctx.shared.planner.argument(arg, i + 1, parameterTypes[i] ?? UNKNOWN, job.text);
-    parameters.push(yield* evaluating(() => value(evalContext)));
+    values.push(yield* evaluating(() => value(evalContext)));
   }
   const { text, parsed } = prepared;
-  return parsed === undefined ? undefined : { text, parsed, parameters, prepared };
+  return parsed === undefined
+    ? undefined
+    : { text, parsed, parameters: { values, types: parameterTypes }, prepared };
 }
 
 export function deallocate(
-  ctx: Pick<SessionContext, 'prepared'>,
+  ctx: Pick<SessionContext, 'effects' | 'prepared'>,
   statement: Deallocate,
-  mode: RunMode,
 ): string {
-  mode.pin();
+  ctx.effects.noteLasting('it ran DEALLOCATE');
   if (statement.name === undefined) {
     ctx.prepared.clear();
     return 'DEALLOCATE ALL';

@@ -195,7 +195,12 @@ const ALTER_TABLE = ddl(alterTableWithDescendants, ({ objectType }) => `alter ${
 const SETTING = { replay: 'repeated', keepsBlockFresh: true } as const;
 const IN_BLOCK = { ...SETTING, inRoutine: 'transaction control' } as const;
 /** With AND CHAIN, COMMIT and ROLLBACK leave a new, unused transaction block. */
-const ENDS_BLOCK = { ...IN_BLOCK, replay: 'left out', isAllowedInFailedBlock: true } as const;
+const ENDS_BLOCK = {
+  ...IN_BLOCK,
+  replay: 'left out',
+  isAllowedInFailedBlock: true,
+  endsBlock: true,
+} as const;
 /** Some drivers deallocate each statement after using it, which must not prevent a replay. */
 const PREPARING = {
   replay: 'left out',
@@ -290,14 +295,14 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   }),
   discard: define({
     inRoutine: 'session state',
-    run: ({ ctx }, statement, _job, mode) => discard(ctx, statement, mode),
+    run: ({ ctx }, statement) => discard(ctx, statement),
   }),
 
   // Prepared statements and cursors
   prepare: define({ ...PREPARING, run: prepareFromSql }),
   deallocate: define({
     ...PREPARING,
-    run: ({ ctx }, statement, _job, mode) => deallocate(ctx, statement, mode),
+    run: ({ ctx }, statement) => deallocate(ctx, statement),
   }),
   execute: define({
     replay: 'repeated',

@@ -9,6 +9,8 @@ import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { statementKind } from './statement-kinds.ts';
 import type { Runner } from './runner.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { keepingTypes } from '../run/bound-parameters.ts';
 
 const NO_DESCRIPTION: PreparedDescription = { columns: undefined, parameterTypes: [] };
 
@@ -42,10 +44,11 @@ export class StatementRunner implements Runner {
     if (known !== undefined) return known;
     const { generation } = this.ctx.shared.catalogCache;
     const statement = prepared.parsed?.statement;
-    const describing =
-      statement && statementKind(statement.kind).describe?.(this, statement, prepared);
-    const { parameterTypes, columns } =
-      describing === undefined ? NO_DESCRIPTION : yield* describing;
+    const describe = (): Steps<PreparedDescription> =>
+      (statement && statementKind(statement.kind).describe?.(this, statement, prepared)) ??
+      wait(NO_DESCRIPTION);
+    const first = (prepared.description ?? NO_DESCRIPTION).parameterTypes;
+    const { parameterTypes, columns } = yield* keepingTypes(prepared, first, describe);
     const description = {
       parameterTypes,
       // Keep the columns that the client was first told, even if they have changed since.

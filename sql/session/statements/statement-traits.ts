@@ -2,6 +2,10 @@
 
 export interface StatementTraits {
   readonly isAllowedInFailedBlock: boolean;
+  /**
+   * True for COMMIT and ROLLBACK. The next statement is in a new transaction, even if AND CHAIN leaves a block open.
+   */
+  readonly endsBlock: boolean;
   /** True if it reads nothing but settings, so that its transaction block can still be retried transparently. */
   readonly keepsBlockFresh: boolean;
   /**
@@ -28,6 +32,7 @@ export interface StatementTraits {
 /** The traits of a statement that declares none. */
 export const DEFAULT_TRAITS: StatementTraits = {
   isAllowedInFailedBlock: false,
+  endsBlock: false,
   keepsBlockFresh: false,
   replay: 'forbidden',
   dataStatement: undefined,
@@ -39,6 +44,7 @@ export const DEFAULT_TRAITS: StatementTraits = {
 /** The traits of a query. The single-row routes use them for every statement, without looking up its kind. */
 export const QUERY_TRAITS: StatementTraits = {
   isAllowedInFailedBlock: false,
+  endsBlock: false,
   keepsBlockFresh: false,
   replay: 'repeated',
   dataStatement: 'query',

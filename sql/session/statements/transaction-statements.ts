@@ -260,6 +260,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       yield* checkDeferred(ctx, block, true);
     }
     if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
+    if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block.txn);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
     const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
@@ -292,10 +293,12 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
 /** Cleans up the session's state after its transaction has committed. */
 export function endCommitted(
   ctx: SessionWith<
-    'advisory' | 'contention' | 'leaveBlock' | 'portals' | 'settings' | 'shared.changes'
+    'advisory' | 'contention' | 'effects' | 'leaveBlock' | 'portals' | 'settings' | 'shared.changes'
   >,
   block: TransactionBlock,
 ): void {
+  // TXN-25: no rerun crosses a commit.
+  ctx.effects.noteLasting('it committed');
   block.catalog.onCommitted();
   block.changes.addTo(ctx.shared.changes);
   block.releaseMemory();

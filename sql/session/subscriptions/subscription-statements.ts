@@ -82,7 +82,7 @@ class SubscriptionCommand {
     const { plan } = remote;
     if (plan === undefined) return this.#tag;
     if (this.#hasOwnTransactions) yield* commitBlock(ctx);
-    this.#mode.pin();
+    this.#ctx.effects.noteLasting('it contacted a publisher');
     if (plan.kind === 'drop') yield* this.#drop(plan.subscription);
     else if (plan.kind === 'refresh')
       yield* this.#withPublisher(plan.subscription, (publisher) => this.#refresh(publisher, plan));

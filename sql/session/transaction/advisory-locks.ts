@@ -1,9 +1,9 @@
 /**
  * The advisory locks of one session.
  *
- * Each lock name is backed by one cluster-wide lock (`KvAdvisoryLock`), which is held in the strongest mode that the session
- * needs. Locks are reentrant: this class counts acquisitions per mode and per scope (session or transaction), so taking
- * a lock again only increments a counter.
+ * Each lock name is backed by one cluster-wide lock (`KvAdvisoryLock`), which is held in the strongest mode that the
+ * session needs. Locks are reentrant: this class counts acquisitions per mode and per scope (session or transaction),
+ * so taking a lock again only increments a counter.
  *
  * Transaction-level locks are listed in order of acquisition, so a savepoint only has to record the length of the list.
  */
@@ -25,6 +25,8 @@ import type { SessionOptions } from '../session-api.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
+import type { Effects } from '../state/effects.ts';
+import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
 
 type Scope = 'session' | 'transaction';
 
@@ -45,7 +47,10 @@ interface LockingSession {
   readonly options: SessionOptions;
   readonly settings: Settings;
   readonly signal: AbortSignal;
-  readonly pin: () => void;
+  readonly effects: Effects;
+  readonly block:
+    | { hasNewAdvisoryLock: boolean; readonly txn: Pick<SessionTxn, 'snapshotTs'> }
+    | undefined;
   warn(sqlState: SqlState, message: string): void;
 }
 
@@ -91,7 +96,8 @@ export class AdvisoryLocks implements AdvisoryHooks {
   lock(name: string, lock: AdvisoryLock): boolean {
     const strength = lock.isShared ? 'share' : 'update';
     const scope = lock.isOfTransaction ? 'transaction' : 'session';
-    if (scope === 'session') this.#ctx.pin();
+    if (scope === 'session')
+      this.#ctx.effects.noteRestartable('it took a session-level advisory lock');
     return this.#once(`lock ${scope} ${strength} ${name}`, {
       now: () => {
         const held = this.#held.get(name)?.strength;
@@ -105,7 +111,6 @@ export class AdvisoryLocks implements AdvisoryHooks {
 
   unlock(name: string, isShared: boolean): boolean {
     const strength = isShared ? 'share' : 'update';
-    this.#ctx.pin();
     return this.#once(`unlock ${strength} ${name}`, {
       now: () => {
         if ((this.#held.get(name)?.counts.session[strength] ?? 0) > 0) return undefined;
@@ -209,6 +214,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     try {
       yield* wait(held.hold.acquire(strength, how));
       held.strength = strength;
+      if (ctx.block?.txn.snapshotTs !== undefined) ctx.block.hasNewAdvisoryLock = true;
     } catch (error) {
       this.#releaseOrDowngrade(name);
       if (isTry && error instanceof KvError && error.code === 'lock_not_available') return false;

@@ -28,10 +28,8 @@ export interface BlockMark {
   readonly tokenCount: number;
 }
 
-/** The state of a transaction block before its first query, to which a replay returns. */
+/** The state of a transaction block before its first query, to which a retry or a replay returns. */
 export interface BlockStart {
-  readonly settings: SettingsMark;
-  readonly customCount: number;
   readonly isExplicit: boolean;
   readonly isReadOnly: boolean;
   readonly savepoints: readonly SavepointRecord[];
@@ -40,6 +38,5 @@ export interface BlockStart {
 /** Returns the start of the implicit block that the next statement may begin. */
 export function startOutsideBlock(settings: Settings): BlockStart {
   const isReadOnly = settings.config.isDefaultReadOnly;
-  const { customCount } = settings;
-  return { settings: settings.mark(), customCount, isExplicit: false, isReadOnly, savepoints: [] };
+  return { isExplicit: false, isReadOnly, savepoints: [] };
 }

@@ -198,6 +198,21 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.restart(mark);
   }
 
+  tryAdvance(): ReturnType<SessionTxn['tryAdvance']> {
+    return this.#txn.tryAdvance();
+  }
+
+  findChangedScan(
+    tableIds: ReadonlySet<number>,
+    ts: Timestamp,
+  ): ReturnType<SessionTxn['findChangedScan']> {
+    return this.#txn.findChangedScan(tableIds, ts);
+  }
+
+  get hasUsedTables(): boolean {
+    return this.#txn.hasUsedTables;
+  }
+
   async beginReplay(): Promise<SetAside> {
     const inCluster = await this.#txn.beginReplay();
     if (this.#hasEnded) return inCluster;

@@ -35,7 +35,8 @@ import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import { bytesSince } from '../settings/settings.ts';
 import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
-import { startOutsideBlock } from './block-marks.ts';
+import { DrawOrder } from '../conflicts/draw-order.ts';
+import type { Moment } from '../state/message-time.ts';
 
 const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;
@@ -60,8 +61,11 @@ export class TransactionBlock {
    * restarted without the client noticing.
    */
   isFresh = true;
-  /** The value of `now()`, in Unix milliseconds. */
+  /** When the block began, in Unix milliseconds. */
   readonly startMs: number;
+  readonly drawOrder: DrawOrder;
+  /** True if the block has acquired an advisory lock since it last tried to advance its snapshot. */
+  hasNewAdvisoryLock = false;
   /** The timestamp of a historical read (AS OF SYSTEM TIME). Undefined if the block reads current data. */
   readonly asOf: Timestamp | undefined;
   /** Do not keep this reference beyond one statement, because `useTemporary` replaces it. */
@@ -111,7 +115,7 @@ export class TransactionBlock {
     parts: {
       readonly txn: SessionTxn;
       readonly catalog: TxnCatalog;
-      readonly startMs: number;
+      readonly start: Moment;
       readonly advisory: AdvisoryLocks;
       readonly portals: SessionPortals;
       readonly notifications: Notifications;
@@ -123,7 +127,8 @@ export class TransactionBlock {
   ) {
     this.txn = this.#clusterTxn = parts.txn;
     this.catalog = parts.catalog;
-    this.startMs = parts.startMs;
+    this.startMs = parts.start.ms;
+    this.drawOrder = new DrawOrder(parts.start);
     this.#advisory = parts.advisory;
     this.#portals = parts.portals;
     this.#portalsAtBegin = parts.portals.count;
@@ -292,24 +297,19 @@ export class TransactionBlock {
   }
 
   /** Returns the state of a block that is still fresh. */
-  start(settings: Settings): BlockStart {
+  start(): BlockStart {
     const { isExplicit, isReadOnly } = this;
-    return {
-      ...startOutsideBlock(settings),
-      isExplicit,
-      isReadOnly,
-      savepoints: [...this.#savepoints],
-    };
+    return { isExplicit, isReadOnly, savepoints: [...this.#savepoints] };
   }
 
   /**
    * Returns the block to its start for a replay, after `txn.beginReplay`. The block keeps its advisory locks and row
    * locks. The replay's savepoints come after them, so a replayed ROLLBACK TO cannot release them.
    */
-  beginReplay(start: BlockStart, settings: Settings): SetAside {
+  beginReplay(start: BlockStart): SetAside {
     const { isExplicit, isReadOnly, isFresh, changes, tableLocks, fencingTokens, catalog } = this;
     const { isAtSnapshot } = catalog;
-    const [savepoints, deferred, oldSettings] = [this.#savepoints, this.#deferred, settings.mark()];
+    const [savepoints, deferred] = [this.#savepoints, this.#deferred];
     const advisoryCount = this.#advisory.count;
     const notifications = this.#notifications.beginReplay();
     const mark = this.txn.mark();
@@ -318,11 +318,8 @@ export class TransactionBlock {
     [this.isExplicit, this.isReadOnly, this.isFresh] = [start.isExplicit, start.isReadOnly, true];
     [this.changes, this.tableLocks] = [new ChangeCounts(), NO_LOCKS];
     catalog.useNewest();
-    settings.rollbackTo(start.settings);
-    const showCustom = settings.hideCustomSince(start.customCount);
     return {
       keep: () => {
-        showCustom();
         this.isFresh = isFresh;
         notifications.keep();
         deferred?.close();
@@ -336,7 +333,6 @@ export class TransactionBlock {
         for (const { bytes } of savepoints) this.#memory.giveBack(bytes);
       },
       undo: () => {
-        showCustom();
         notifications.undo();
         this.#deferred?.close();
         this.#advisory.releaseSince(advisoryCount);
@@ -346,7 +342,6 @@ export class TransactionBlock {
         [this.changes, this.tableLocks, this.fencingTokens] = [changes, tableLocks, fencingTokens];
         if (isAtSnapshot) catalog.useSnapshot();
         else catalog.useNewest();
-        settings.rollbackTo(oldSettings);
       },
     };
   }

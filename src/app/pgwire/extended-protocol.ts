@@ -7,14 +7,15 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type {
+  DecodeParameters,
   PreparedDescription,
   Session,
   UpcomingStatement,
 } from '../../../sql/session/session-api.ts';
-import type { ResultColumn } from '../../../sql/types/result-column.ts';
 import { decodeBinary } from '../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
+import { containsObjectNames } from '../../../sql/types/sql-type.ts';
 import { decodeText } from '../../../sql/types/text-format.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import { formatOf } from './backend-encoder.ts';
@@ -43,7 +44,7 @@ export class ExtendedProtocol {
 
   readonly #pipelined: PipelinedStatements;
 
-  constructor(ports: Omit<PipelinePorts, 'parametersOf'>) {
+  constructor(ports: Omit<PipelinePorts, 'parametersOf' | 'decoderOf'>) {
     this.#session = ports.session;
     this.#sink = ports.sink;
     this.#out = ports.out;
@@ -52,6 +53,7 @@ export class ExtendedProtocol {
       ...ports,
       parametersOf: (bind, description) =>
         this.#parametersOf(bind, description, this.#session.reading()),
+      decoderOf: (bind, description) => this.#decoderOf(bind, description),
     });
     this.#session.upcoming = () => this.#upcoming();
   }
@@ -118,10 +120,35 @@ export class ExtendedProtocol {
       return thenMaybe(readCatalog(error), () => this.#bind(message, description, reading));
     }
     const { portal, statement, resultFormats } = message;
-    const bound = this.#session.bind(portal, statement, parameters);
+    const bound = this.#session.bind(
+      portal,
+      statement,
+      parameters,
+      this.#decoderOf(message, description),
+    );
     if (isPromise(bound)) return bound.then(() => this.#onBound(portal, resultFormats));
     this.#onBound(portal, resultFormats);
     return undefined;
+  }
+
+  /** The decoder keeps the message's input chunk alive, so only the unnamed portal gets one. */
+  #decoderOf(
+    message: BindMessage,
+    { columns, parameterTypes }: PreparedDescription,
+  ): DecodeParameters | undefined {
+    if (message.portal !== '' || message.statement !== '' || parameterTypes.length === 0)
+      return undefined;
+    return (types) => {
+      const isFixed = (type: SqlType, i: number): boolean =>
+        containsObjectNames(type) ||
+        (formatOf(message.formats, i) !== 0 && type.oid !== parameterTypes[i]?.oid);
+      if (types.some(isFixed)) return undefined;
+      return this.#parametersOf(
+        message,
+        { columns, parameterTypes: types },
+        this.#session.reading(),
+      );
+    };
   }
 
   #parametersOf(
@@ -196,19 +223,8 @@ export class ExtendedProtocol {
   }
 
   #execute(portal: string, maxRows: number, isLastBeforeSync: boolean): MaybePromise<void> {
-    const columns = this.#session.describePortal(portal);
-    if (!isPromise(columns)) return this.#run(portal, columns, maxRows, isLastBeforeSync);
-    return columns.then((found) => this.#run(portal, found, maxRows, isLastBeforeSync));
-  }
-
-  #run(
-    portal: string,
-    columns: readonly ResultColumn[] | undefined,
-    maxRows: number,
-    isLastBeforeSync: boolean,
-  ): MaybePromise<void> {
     const formats = this.#formats.get(portal) ?? NO_FORMATS;
-    this.#sink.useExtendedProtocol(this.#session, columns, formats);
+    this.#sink.useExtendedProtocol(this.#session, formats);
     return this.#session.execute(portal, maxRows, isLastBeforeSync, this.#sink);
   }
 }

@@ -12,6 +12,7 @@
 import { isPromise } from '../../base/maybe-promise.ts';
 import type {
   BoundStatement,
+  DecodeParameters,
   PipelineKind,
   PreparedDescription,
   Session,
@@ -32,6 +33,7 @@ export interface PipelinePorts {
   nextMessage(): FrontendMessage | undefined;
   /** Decodes the parameters of a Bind. Throws if the message is invalid. */
   parametersOf(bind: BindMessage, description: PreparedDescription): Datum[];
+  decoderOf(bind: BindMessage, description: PreparedDescription): DecodeParameters | undefined;
   /** Closes the connection with a fatal error. */
   terminate(error: unknown): void;
   /** Sends an ErrorResponse to the client. */
@@ -99,7 +101,7 @@ export class PipelinedStatements {
         out.empty('2');
         if (isDescribed && columns === undefined) out.empty('n');
         if (isDescribed && columns !== undefined) out.rowDescription(columns, resultFormats);
-        sink.useExtendedProtocol(session, columns, resultFormats);
+        sink.useExtendedProtocol(session, resultFormats);
         return sink;
       },
       end: (error) => {
@@ -139,7 +141,8 @@ export class PipelinedStatements {
       const parameters = this.#ports.parametersOf(bind, description);
       const { columns } = description;
       const isDescribed = rest === 'described';
-      return { kind, statement, parameters, bytes, columns, resultFormats, isDescribed };
+      const decodeAs = this.#ports.decoderOf(bind, description);
+      return { kind, statement, parameters, decodeAs, bytes, columns, resultFormats, isDescribed };
     } catch {
       // The error is reported when the Bind is handled normally.
       return undefined;

@@ -69,16 +69,11 @@ export class WireSink implements ResultSink {
     this.beginResults();
   }
 
-  useExtendedProtocol(
-    session: Session,
-    columns: readonly ResultColumn[] | undefined,
-    formats: readonly number[],
-  ): void {
+  useExtendedProtocol(session: Session, formats: readonly number[]): void {
     this.#session = session;
     this.#writesDescription = false;
     this.#formats = formats;
-    this.#rows =
-      columns === undefined ? undefined : RowEncoder.of(columns, formats, session.format());
+    this.#rows = undefined;
     this.beginResults();
   }
 

@@ -30,6 +30,7 @@ import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
 import type { KvPeers } from './peer-question.ts';
 import type { Protections } from './protections.ts';
+import type { ReadConflict } from './kv-errors.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -423,6 +424,17 @@ export interface SessionTxn extends KvTxn {
    * locks, so an earlier mark's `lockCount` stays valid. Its other fields are valid again only after `undo`.
    */
   beginReplay(): Promise<SetAside>;
+  /**
+   * Advances the snapshot to the present if all reads are still valid there (TXN-13). Otherwise returns the conflict.
+   */
+  tryAdvance(): Promise<ReadConflict | undefined>;
+  /**
+   * Returns a conflict if a span that the transaction has scanned in one of the tables has changed since `ts`, and the
+   * snapshot is later than that (TXN-27). Reads of single keys do not count.
+   */
+  findChangedScan(tableIds: ReadonlySet<number>, ts: Timestamp): Promise<ReadConflict | undefined>;
+  /** False if the transaction has read and written only the catalog. */
+  readonly hasUsedTables: boolean;
   tableUses(): readonly TableUse[];
   /** Returns a stable view for reading, which does not see the writes that the transaction makes after this call. */
   view(): KvReads;
@@ -643,6 +655,8 @@ export interface KvClient {
 
   /** Returns the current reading of this node's hybrid logical clock. */
   now(): Timestamp;
+  /** Returns the time of day for SQL. It is `wallMs`, unless this node's wall clock is behind those of the others. */
+  timeOfDay(wallMs: number): number;
   /**
    * Raises the cluster's clock to `ts`, so that all later snapshots and commits are at or above it. The clock never
    * goes back, and CLOCK-4 does not limit this call, so the caller must make sure that `ts` is not far in the future.

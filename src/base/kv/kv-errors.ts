@@ -87,6 +87,11 @@ export function isStaleSnapshot(error: unknown): error is KvError {
   return error instanceof KvError && error.code === 'snapshot_moved';
 }
 
+/** Returns whether the error is a serialization conflict or a deadlock. It then says nothing about the data. */
+export function isAbort(error: unknown): error is KvError {
+  return error instanceof KvError && error.retry !== 'never';
+}
+
 const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   conflict: { retry: 'transaction' },
   snapshot_moved: { retry: 'statement' },

@@ -44,6 +44,7 @@ export const PROBES = [
   'feed: two commits were tied',
   'replay: every response was identical',
   'replay: a response differed',
+  'draws: a scan was newer than a drawn value',
   'damage: a damaged leader transferred leadership',
   'damage: detected by a checkpoint',
   'damage: detected by a request',

@@ -122,7 +122,7 @@ describe('a replay', () => {
       ['SELECT sum(random()) FROM generate_series(1, 60000)'],
     ],
     ['it has more than 1000 statements', Array<string>(1000).fill('SELECT 1')],
-    ['it called setseed()', ['SELECT setseed(0)']],
+    ['it called pg_advisory_unlock()', ['SELECT pg_advisory_unlock(1)']],
     ['it ran DECLARE CURSOR', ['DECLARE c CURSOR FOR SELECT 1']],
   ])('is refused if %s', async (reason, texts) => {
     const { run, commit } = await start();

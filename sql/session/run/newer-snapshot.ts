@@ -1,0 +1,61 @@
+/**
+ * Advances the snapshot of a transaction block where applications expect to see newer data, as they would under READ
+ * COMMITTED. The block's reads are validated first (TXN-13), so this never affects serializability. Queries of the
+ * system catalogs are not among those reads.
+ */
+import type { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { SessionContext, SessionWith } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+
+type BlockContext = Pick<SessionContext, 'block' | 'settings'>;
+
+/** Error codes for a name that does not resolve. */
+export const IS_MISSING: ReadonlySet<string> = new Set([
+  SQLSTATE.UNDEFINED_TABLE,
+  SQLSTATE.UNDEFINED_COLUMN,
+  SQLSTATE.UNDEFINED_OBJECT,
+  SQLSTATE.INVALID_SCHEMA_NAME,
+]);
+
+/**
+ * Returns whether the next statement should first try to advance the snapshot. It should see what the previous holder
+ * of a new advisory lock has committed. And a block that has read only the catalog has no reason to keep its snapshot.
+ */
+export function wantsNewerSnapshot({ block, settings }: BlockContext): boolean {
+  if (block === undefined || !canAdvance(block)) return false;
+  if (block.hasNewAdvisoryLock) return true;
+  if (block.txn.hasUsedTables || block.isReadOnly) return false;
+  // A client that asks for a higher level, such as pg_dump, relies on its catalog queries agreeing with each other.
+  const level = settings.chosenIsolation;
+  return level !== 'repeatable read' && level !== 'serializable';
+}
+
+function canAdvance(block: TransactionBlock): boolean {
+  const isPinned = (block.asOf ?? block.exported ?? block.revision) !== undefined;
+  return !isPinned && block.txn.snapshotTs !== undefined;
+}
+
+/** Returns the conflict that keeps the snapshot where it is, if there is one. */
+export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | undefined> {
+  block.hasNewAdvisoryLock = false;
+  const conflict = yield* wait(block.txn.tryAdvance());
+  if (conflict === undefined) block.catalog.useNewest();
+  return conflict;
+}
+
+/** Returns whether a name may have failed to resolve only because its object is newer than the block's snapshot. */
+export function mayBeNewerThanSnapshot(
+  { block, shared }: SessionWith<'block' | 'shared.kv'>,
+  error: unknown,
+): boolean {
+  if (!(error instanceof SqlError)) return false;
+  if (!IS_MISSING.has(error.sqlState) && error.sqlState !== SQLSTATE.UNDEFINED_FUNCTION)
+    return false;
+  const ts = block !== undefined && canAdvance(block) ? block.txn.snapshotTs : undefined;
+  if (ts === undefined) return false;
+  return block?.catalog.isAtSnapshot === true || shared.kv.schemaChangesSince(ts).length > 0;
+}

@@ -1,0 +1,61 @@
+/**
+ * The one rule for running statements again (TXN-25). A *rerun* is a statement restart, an automatic retry or a replay.
+ * Each takes a `SessionMark` before the first run. It then either rewinds the session to that mark, or does not happen.
+ *
+ * The state that outlives a transaction's rollback is of two kinds. A `Rewindable` part is restored. Any other change
+ * is reported to `Effects`, which prevents the rerun. `session-context.ts` makes the compiler ask which kind a new
+ * member of the session is.
+ */
+import type { SequenceMark } from '../sequences/sequence-state.ts';
+import type { SettingsMark } from '../settings/settings.ts';
+import type { EffectCounts } from './effects.ts';
+import type { PortalsMark } from './session-portals.ts';
+import type { RandomMark } from './session-random.ts';
+
+export interface SessionMark {
+  readonly effects: EffectCounts;
+  readonly portals: PortalsMark;
+  readonly random: RandomMark;
+  readonly sequences: SequenceMark;
+  readonly settings: SettingsMark;
+}
+
+export interface Rewindable<Mark> {
+  mark(): Mark;
+  /** Omitted if the part can always be rewound. */
+  canRewind?(mark: Mark, rerun: Rerun): boolean;
+  /** Restores the part. The mark may also be later than the current state, as when a failed replay is undone. */
+  rewind(mark: Mark): void;
+}
+
+/** A replay is not among these, because its log is dropped as soon as anything prevents it. */
+type Rerun = 'restart' | 'retry';
+type Part = keyof SessionMark;
+
+export type RewindableSession = { readonly [P in Part]: Rewindable<SessionMark[P]> };
+
+export function markSession(ctx: RewindableSession): SessionMark {
+  return {
+    effects: ctx.effects.mark(),
+    portals: ctx.portals.mark(),
+    random: ctx.random.mark(),
+    sequences: ctx.sequences.mark(),
+    settings: ctx.settings.mark(),
+  };
+}
+
+export function canRewindSession(ctx: RewindableSession, mark: SessionMark, rerun: Rerun): boolean {
+  return partsOf(mark).every((part) => partOf(ctx, part).canRewind?.(mark[part], rerun) !== false);
+}
+
+export function rewindSession(ctx: RewindableSession, mark: SessionMark): void {
+  for (const part of partsOf(mark)) partOf(ctx, part).rewind(mark[part]);
+}
+
+function partOf<P extends Part>(ctx: RewindableSession, part: P): Rewindable<SessionMark[P]> {
+  return ctx[part];
+}
+
+function partsOf(mark: SessionMark): Part[] {
+  return Object.keys(mark) as Part[];
+}
