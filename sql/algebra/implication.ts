@@ -185,8 +185,9 @@ function comparisonOf(
   const symbol = wanted ? operator.symbol : negatorOf(operator.symbol);
   const swapped = symbol && commutatorOf(symbol);
   if (domain === undefined || symbol === undefined || swapped === undefined) return undefined;
-  const [ofLeft, ofRight] = [valueIn(left, valueOf), valueIn(right, valueOf)];
-  const value = ofRight === undefined ? ofLeft : ofRight;
+  const ofLeft = valueIn(left, valueOf);
+  const ofRight = valueIn(right, valueOf);
+  const value: Value | undefined = ofRight === undefined ? ofLeft : ofRight;
   const isSwapped = ofRight === undefined && (ofLeft !== undefined || keyOf(left) > keyOf(right));
   const [first, own, second] = isSwapped ? [right, swapped, left] : [left, symbol, right];
   if (value === undefined) {
@@ -229,7 +230,8 @@ function domainOf(left: SqlType, right: SqlType): Domain | undefined {
   if (isFloat(left) && isFloat(right)) return { id: FLOAT8.oid, type: FLOAT8 };
   // The comparisons of geometric types and the like are not total orders.
   if (left.oid !== right.oid || !isComparable(left) || left.name === 'record') return undefined;
-  const type = left.name === 'varchar' ? TEXT : { ...left, collation: undefined };
+  const { collation: _, ...plain } = left;
+  const type: SqlType = left.name === 'varchar' ? TEXT : plain;
   return { id: type.oid, type };
 }
 

@@ -103,6 +103,8 @@ import { mayOffload } from '../compile/costly-calls.ts';
 import { withCostlyColumns } from './build/costly-columns.ts';
 import type { CutoffRequest } from './filters/cutoff.ts';
 import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
+import { narrowedScan, subqueryComparisons } from './filters/narrowed-scan.ts';
+import { planNarrowing } from './filters/narrowing.ts';
 import type { RowGoal } from './row-goal.ts';
 import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
 import { FILTER_FRACTION } from '../optimize/estimate.ts';
@@ -329,7 +331,9 @@ export class PlanBuilder {
       return oneTimeFilter(input, and(oneTime), this.env([]));
     }
     const { columns, limit, order, goal } = needs;
-    const planned = rel.tree && new Map<Scalar, Compiled>();
+    const compared = subqueryComparisons(rel, conjuncts);
+    const isShared = rel.tree !== undefined || compared.length > 0;
+    const planned = isShared ? new Map<Scalar, Compiled>() : undefined;
     const makeEnv = (ids: readonly ColumnId[]): RowEnv => this.env(ids, planned);
     const first = this.subqueries.length;
     const watched = (part: PlanNode): PlanNode => this.#explainable(rel, part, Infinity);
@@ -360,7 +364,11 @@ export class PlanBuilder {
             scanOne,
             newId: this.#newId,
           });
-    return this.#explainable(rel, node, first);
+    if (compared.length === 0) return this.#explainable(rel, node, first);
+    const covered = rel.tree === undefined ? this.found.scans.at(-1)?.path.covered : undefined;
+    const rest = isPure ? compared.filter((each) => covered?.has(each) !== true) : [];
+    const narrowing = planNarrowing(rel, rest, makeEnv([]), this.found, true);
+    return this.#explainable(rel, narrowedScan(node, narrowing), first);
   }
 
   #filter(rel: FilterRel, needs: Needs): PlanNode {

@@ -7,7 +7,7 @@ import { typeLength } from './type-registry.ts';
 const ROW_BYTES = 48;
 /** Arrays with more elements than this have their size cached, because a join or a loop may ask for it once per row. */
 const SHORT_ARRAY_LENGTH = 256;
-/** The same limit if the elements have parts of their own, as in a multirange. */
+/** A lower limit applies to elements that have parts of their own, as in a multirange. */
 const SHORT_NESTED_LENGTH = 16;
 
 const SHORT_NUMBER_MAX = 10n ** 64n;

@@ -37,9 +37,12 @@ const NARROWED = [
   "SELECT id FROM page p WHERE id = 1 AND NOT EXISTS (SELECT FROM body WHERE page = p.id AND lang <> 'en')",
   'SELECT n FROM page p JOIN (SELECT page, count(*) AS n FROM body GROUP BY page) b ON b.page = p.id WHERE p.id = 1',
   'SELECT lang FROM (SELECT * FROM page WHERE id < 9 ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED) p LEFT JOIN body b ON (b.page, b.slug) = (p.id, p.slug)',
+  "SELECT lang FROM body WHERE page = (SELECT id FROM page WHERE slug = 'p1')",
+  'SELECT lang FROM body WHERE page = ANY (ARRAY(SELECT id FROM page WHERE id < 3))',
   'SELECT lang FROM body JOIN (VALUES (1), (2)) v (id) ON page = v.id',
 ];
 const WIDE = [
+  "SELECT lang FROM body WHERE slug = 'p200' AND lang || '' = 'de' AND page = (SELECT id FROM page)",
   'SELECT (SELECT count(*) FROM body WHERE page = p.id) FROM page p WHERE id < 190',
   'SELECT count(*) FROM page p JOIN body b ON b.page = p.id WHERE p.id < 190',
   'SELECT b.lang FROM page p JOIN (SELECT * FROM body ORDER BY lang LIMIT 999) b ON b.page = p.id WHERE p.id = 1',
@@ -92,6 +95,7 @@ function randomStatements(seed: number): { query: () => string; write: () => str
       `x.id, (SELECT sum(y.id + y.b) FROM ${y} WHERE ${tie}) FROM t x WHERE ${x}`,
       `x.id, n FROM t x, LATERAL (SELECT max(y.id) AS n FROM ${y} WHERE ${tie}) l WHERE ${x}`,
       `x.id, (SELECT count(*) FROM t w JOIN ${y} ON y.b + 0 > w.b WHERE w.id = x.a) FROM t x WHERE ${x}`,
+      `y.id FROM ${y} WHERE y.a ${pick(['=', '<'])} (SELECT max(x.a) FROM t x WHERE ${x})`,
       `g, (SELECT sum(y.id) FROM ${y} WHERE y.a = g - 60) FROM generate_series(1, 62) g`,
     ]);
     return `SELECT string_agg(r::text, '' ORDER BY r::text) FROM (SELECT ${rows}) r`;

@@ -247,6 +247,7 @@ describe('a read that is followed by a write', () => {
   it.each([
     'select count(*) from t, lateral (select count(*) from log where log.v = t.k) n where k = $',
     'select count(log.v) from t left join log on log.v = t.k where k = $',
+    'select count(*) from log where v = (select k from t where k = $)',
     'select count(*) from log where v in (select k from t where k = $)',
   ])('queues scans for each join value: %s', async (text) => {
     const shop = await Shop.open(4);

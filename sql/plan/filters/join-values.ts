@@ -6,8 +6,12 @@
  * Values affect only validation and reservations. The scan still returns all its rows.
  */
 import { must } from '../../../src/base/assert.ts';
+import type { Steps } from '../../../src/base/steps.ts';
 import { attempt } from '../../../src/base/kv/read-filter.ts';
 import type { Compiled } from '../../compile/frame.ts';
+import type { Batch, ExecPorts, Operator, Visit } from '../../exec/operator.ts';
+import { Yielder, visitRows } from '../../exec/operator.ts';
+import type { Narrow } from '../../exec/vectors/selection.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { datumBytes } from '../../types/datum-size.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
@@ -105,4 +109,41 @@ export function joinValuesIn(
 /** Returns the frame for filling a cache. A cache outlives the joins above it, so their values must not narrow it. */
 export function cacheFrame(frame: Frame, values: JoinValues | undefined): Frame {
   return { ...frame, joinValues: values && [values] };
+}
+
+export function narrowedFrame(frame: Frame, values: JoinValues): Frame {
+  return { ...frame, joinValues: [...(frame.joinValues ?? []), values] };
+}
+
+/** A narrowed input, which is read only after `collect` has added its values. */
+export class AfterValues implements Operator {
+  readonly #input: Operator;
+  readonly #ports: ExecPorts;
+  #collect: (() => Steps<void>) | undefined;
+
+  constructor(input: Operator, collect: () => Steps<void>, ports: ExecPorts) {
+    this.#input = input;
+    this.#collect = collect;
+    this.#ports = ports;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    yield* this.#prepare();
+    return yield* this.#input.next();
+  }
+
+  *visit(visit: Visit, first?: Narrow): Steps<void> {
+    yield* this.#prepare();
+    yield* visitRows(this.#input, visit, new Yielder(this.#ports), first);
+  }
+
+  close(): void {
+    this.#input.close();
+  }
+
+  *#prepare(): Steps<void> {
+    const collect = this.#collect;
+    this.#collect = undefined;
+    if (collect !== undefined) yield* collect();
+  }
 }

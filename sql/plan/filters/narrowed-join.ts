@@ -7,7 +7,7 @@ import { assert } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { JoinRel, Rel } from '../../algebra/rel.ts';
 import { canRepeat, mayBeObservedRel } from '../../algebra/walk.ts';
-import type { Batch, ExecPorts, Operator, Visit } from '../../exec/operator.ts';
+import type { Batch, Operator, Visit } from '../../exec/operator.ts';
 import { BATCH_BYTES, BATCH_ROWS, Yielder, visitRows } from '../../exec/operator.ts';
 import type { JoinKind } from '../../exec/operators/join-operators.ts';
 import { NEEDS_RIGHT } from '../../exec/operators/join-operators.ts';
@@ -21,7 +21,7 @@ import type { Frame } from '../frame.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { JoinValues } from './join-values.ts';
-import { joinValuesIn } from './join-values.ts';
+import { AfterValues, joinValuesIn, narrowedFrame } from './join-values.ts';
 import { planNarrowing } from './narrowing.ts';
 
 interface Sides<T> {
@@ -59,7 +59,7 @@ export function planSides(
   return (frame, sieve) => {
     const values = joinValuesIn(ofRight ?? ofLeft, frame);
     if (values === undefined) return { left: left.open(frame, sieve), right: right.open(frame) };
-    const narrowed = { ...frame, joinValues: [...(frame.joinValues ?? []), values] };
+    const narrowed = narrowedFrame(frame, values);
     if (ofRight === undefined) {
       const source = new ValueSource(right.open(frame), values, frame);
       return { left: left.open(narrowed, sieve), right: source };
@@ -68,7 +68,7 @@ export function planSides(
     const source = new ReadAhead(left.open(frame), values, frame);
     return {
       left: source,
-      right: new AfterReadAhead(right.open(narrowed), source, frame.execution),
+      right: new AfterValues(right.open(narrowed), () => source.collect(), frame.execution),
     };
   };
 }
@@ -119,7 +119,7 @@ class ReadAhead implements Operator {
   readonly #values: JoinValues;
   readonly #frame: Frame;
   #rows: Batch = [];
-  #state: 'unread' | 'open' | 'ended' = 'unread';
+  #hasEnded = false;
 
   constructor(input: Operator, values: JoinValues, frame: Frame) {
     this.#input = input;
@@ -128,12 +128,10 @@ class ReadAhead implements Operator {
   }
 
   *collect(): Steps<void> {
-    if (this.#state !== 'unread') return;
-    this.#state = 'open';
     for (let bytes = 0; this.#values.isNarrow;) {
       const batch = yield* this.#input.next();
       if (batch === undefined) {
-        this.#state = 'ended';
+        this.#hasEnded = true;
         return;
       }
       for (const row of batch) {
@@ -147,44 +145,17 @@ class ReadAhead implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#rows.length > 0) return this.#rows.splice(0, BATCH_ROWS);
-    return this.#state === 'ended' ? undefined : yield* this.#input.next();
+    return this.#hasEnded ? undefined : yield* this.#input.next();
   }
 
   *visit(visit: Visit, first?: Narrow): Steps<void> {
     const yielder = new Yielder(this.#frame.execution);
     yield* yielder.each(this.#rows.splice(0), visit);
-    if (this.#state !== 'ended') yield* visitRows(this.#input, visit, yielder, first);
+    if (!this.#hasEnded) yield* visitRows(this.#input, visit, yielder, first);
   }
 
   close(): void {
     this.#rows = [];
-    this.#input.close();
-  }
-}
-
-/** The right side, which is read only after the values of the left side are known. */
-class AfterReadAhead implements Operator {
-  readonly #input: Operator;
-  readonly #left: ReadAhead;
-  readonly #ports: ExecPorts;
-
-  constructor(input: Operator, left: ReadAhead, ports: ExecPorts) {
-    this.#input = input;
-    this.#left = left;
-    this.#ports = ports;
-  }
-
-  *next(): Steps<Batch | undefined> {
-    yield* this.#left.collect();
-    return yield* this.#input.next();
-  }
-
-  *visit(visit: Visit): Steps<void> {
-    yield* this.#left.collect();
-    yield* visitRows(this.#input, visit, new Yielder(this.#ports));
-  }
-
-  close(): void {
     this.#input.close();
   }
 }

@@ -17,7 +17,9 @@ import {
   mayWait,
   relsIn,
   rewriteScalar,
+  someScalar,
   usesAny,
+  waitsItself,
 } from '../../algebra/walk.ts';
 import { and, or } from '../../binder/expressions/predicates.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
@@ -54,13 +56,14 @@ interface Operand {
 
 /**
  * Plans the narrowing of `rel`, of which only the rows that satisfy all `conjuncts` for some row of `env` matter.
- * Returns undefined if no scan can be narrowed.
+ * Returns undefined if no scan can be narrowed. With `allowsSubqueries`, the caller must wait for the operands.
  */
 export function planNarrowing(
   rel: Rel,
   conjuncts: readonly Scalar[],
   env: CompileEnv,
   found: { narrowings: number },
+  allowsSubqueries = false,
 ): Narrowing | undefined {
   if (conjuncts.some(mayBeObserved) || mayBeObservedRel(rel) || !canRepeat(rel)) return undefined;
   const own = outputIds(rel);
@@ -69,7 +72,8 @@ export function planNarrowing(
     const known = operands.length;
     const weaker = weakened(conjunct, own, operands);
     const target = weaker && atScan(rel, weaker);
-    if (target !== undefined && isOnlyCopy(target.scan, rel)) {
+    const canWait = allowsSubqueries || !operands.some(({ value }) => mayWait(value));
+    if (target !== undefined && canWait && isOnlyCopy(target.scan, rel)) {
       return { scan: target.scan.keyColumn.id, condition: target.condition };
     }
     operands.length = known;
@@ -162,7 +166,9 @@ function withoutCasts(operator: BinaryOperator | undefined): BinaryOperator | un
 
 /** Checks whether an expression can be evaluated once more, at another time, with the same result. */
 function isPlain(scalar: Scalar): boolean {
-  return isImmutable(scalar) && !mayWait(scalar) && !mayOffload([scalar]);
+  const isUnsuitable = (part: Scalar): boolean =>
+    part.kind === 'subquery' ? !canRepeat(part.query) : waitsItself(part);
+  return isImmutable(scalar) && !someScalar(scalar, isUnsuitable) && !mayOffload([scalar]);
 }
 
 function isOver(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {

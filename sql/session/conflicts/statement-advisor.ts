@@ -157,7 +157,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
 
   noteConflict(tableId: number, role: ConflictRole): void {
     if (this.#isExempt) return;
-    this.#learn(tableId, role);
+    // Evidence of `order` makes other roles reserve the whole table too.
+    if (role !== 'order' || this.#accessTo(tableId) === 'all') this.#learn(tableId, role);
     this.#ctx.shared.learnedReads.noteContention(tableId);
   }
 

@@ -100,6 +100,15 @@ describe('filters in the read set', () => {
   const filtersAt = (reads: ReadSet, key: Key): unknown[] =>
     reads.spans().flatMap((span) => (spanContains(span, key) ? [span.filter] : []));
 
+  it('removes the filter of a scan that continues after a mark, but only from there on', () => {
+    const reads = new ReadSet();
+    reads.addSpan({ start: keyOf(0), end: keyOf(10) }, one);
+    const mark = reads.mark();
+    reads.addSpan({ start: keyOf(10), end: keyOf(20) }, one);
+    reads.dropFiltersSince(mark);
+    expect([5, 15].map((n) => filtersAt(reads, keyOf(n)))).toEqual([[one], [undefined]]);
+  });
+
   it('does not extend a span with a read that has another filter', () => {
     const reads = new ReadSet();
     reads.addSpan({ start: keyOf(0), end: keyOf(10) }, one);
