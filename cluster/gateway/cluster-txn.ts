@@ -16,7 +16,7 @@ import { eachMaybe, isPromise, thenMaybe } from '../../src/base/maybe-promise.ts
 import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../src/base/span.ts';
-import { spanContains, spanHasAll } from '../../src/base/span.ts';
+import { KEY_MIN, spanContains, spanHasAll } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../src/base/timestamp.ts';
 import type {
@@ -40,6 +40,7 @@ import type {
   TxnStatement,
 } from '../../src/base/kv/kv-client.ts';
 import { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
+import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
 import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
@@ -47,6 +48,7 @@ import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
 import type { RangeReply } from '../protocol/requests.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { SendOptions } from './routing/range-router.ts';
+import { Backdating, isTableScan } from './commit/backdating.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
 import { DeferredPrograms } from './programs/deferred-programs.ts';
@@ -79,6 +81,9 @@ import { TxnLocks } from './locks/txn-locks.ts';
 import type { LockingTxn } from './locks/txn-locks.ts';
 import type { ReadConflict } from '../../src/base/kv/kv-errors.ts';
 
+/** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
+const BACKDATED_READS_MAX = 2000;
+
 export class ClusterTxn implements SessionTxn, LockingTxn {
   readonly txnId: TxnId;
   readonly #services: TxnServices;
@@ -96,6 +101,8 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   #advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
   #reservations: TxnReservations | undefined;
+  /** Created by the first locking scan of a transaction block. */
+  #backdating: Backdating | undefined;
   fences = new TxnFences();
   /** The value of `reads.count` at the last mark. Later reads belong to the current statement. */
   #markedReads = 0;
@@ -441,6 +448,14 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return this.#locks.lockSkipLocked(keys, table, options);
   }
 
+  noteLockingScan(): void {
+    const { ts } = this.snapshot;
+    if (ts === undefined || this.#isEnded) return;
+    if (this.reads.count > BACKDATED_READS_MAX || this.#options.mayBackdate?.() !== true) return;
+    this.#backdating ??= new Backdating(this.#services.router, this.txnId);
+    this.#backdating.noteReads(this.reads.spans(), ts);
+  }
+
   get #locks(): TxnLocks {
     return (this.#createdLocks ??= new TxnLocks(this.#services, this));
   }
@@ -507,6 +522,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     }
     this.#beforeWrite(table);
     if (table !== undefined) this.#reservations?.tracker.noteWrite(this.#advisor, table.tableId, k);
+    this.#backdating?.noteWrite(k, this.snapshot.ts ?? TS_ZERO);
     this.writes.set(k, value);
     this.#checkSize(k, value === null ? 'delete' : 'put');
   }
@@ -802,15 +818,26 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
       grants: this.grants,
       fenceWrites: this.fences.bumps(),
       planned: this.fences.planned(),
+      mayBackdate: this.#backdating !== undefined && this.#mayBackdate(),
       meter: meterOf(this.cancellation),
       onAborting: (aborting) => {
         this.#aborting = aborting;
       },
       onReleased: (rangeId) => {
         this.grants.noteReleased(rangeId);
+        this.#backdating?.noteReleased(rangeId);
         this.#reservations?.noteReleased(rangeId);
       },
     };
+  }
+
+  /** TXN-24: only ordinary writes to tables are backdated. Everything else relies on the order of its commits. */
+  #mayBackdate(): boolean {
+    const { writes, reads } = this;
+    if (writes.isLarge || !this.#deferred.isEmpty || this.fences.hasBumps) return false;
+    if (reads.hasKeptChecks || this.#options.mayBackdate?.() !== true) return false;
+    const isOfTables = !writes.touches({ start: KEY_MIN, end: TABLES_SPAN.start });
+    return isOfTables && reads.spans().some(isTableScan);
   }
 
   /** Commits a transaction without writes. It only has to verify that it still holds its locks (TXN-6). */
@@ -851,6 +878,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     const { router, census, env } = this.#services;
     env.counters.txnsEnded++;
     this.#reservations?.end(this.hasWrites, this.#outcome === 'lost');
+    this.#backdating?.end();
     this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close(this.#outcome);

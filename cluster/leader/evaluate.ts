@@ -13,6 +13,7 @@ import type { MaybePromise } from '../../src/base/maybe-promise.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
+import { recordReads } from './commit/backdated-commit.ts';
 import { prepareTxn } from './commit/eval-commit.ts';
 import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
 import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './commit/eval-outcome.ts';
@@ -85,6 +86,8 @@ function dispatch(
       return forgetOutcome(replica, leader, request);
     case 'release':
       return releaseLocks(leader, request);
+    case 'recordReads':
+      return recordReads(replica, leader, request);
     case 'unlock':
       return unlockKeys(replica, leader, request);
     case 'checkGrant':

@@ -21,6 +21,7 @@ import type { Command } from '../replica/command.ts';
 import { PendingWrites } from './commit/pending-writes.ts';
 import type { PendingCommit } from './commit/pending-writes.ts';
 import { LatestReadGuard } from './reads/latest-read-guard.ts';
+import type { RecentReads } from './reads/recent-reads.ts';
 import type { ReservationEnv } from './reservations/reservation-table.ts';
 import { ReservationTable } from './reservations/reservation-table.ts';
 
@@ -41,6 +42,8 @@ export class LeaderState {
   readonly locks: LockTable;
   readonly reservations: ReservationTable;
   readonly guard = new LatestReadGuard();
+  /** Exists only while commits in this range may have to be backdated (TXN-24). */
+  recentReads: RecentReads | undefined;
   /** The lock requests that are currently waiting, at most one (the newest) per transaction. */
   readonly lockJobs = new ChurnMap<TxnId, Promise<unknown>>();
   /**
@@ -101,6 +104,7 @@ export class LeaderState {
   release(txnId: TxnId): void {
     this.locks.release(txnId);
     this.reservations.release(txnId);
+    this.recentReads?.release(txnId);
   }
 
   /**

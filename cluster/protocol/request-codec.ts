@@ -39,6 +39,7 @@ import type {
   LockRequest,
   PrepareRequest,
   RangeRequest,
+  RecordReadsRequest,
   ReleaseRequest,
   ResolveRequest,
   RevalidateRequest,
@@ -79,6 +80,9 @@ const SENT_NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 const READ_NAMES = new Map(Array.from(SENT_NAMES, ([here, sent]) => [sent, here]));
 
+/** `recordReads` travels as a request to unlock nothing, which older releases accept. */
+const AS_UNLOCK = { kind: 'unlock', keys: [], weakened: [], fences: [] };
+
 function renamed(body: unknown, names: ReadonlyMap<string, string>): unknown {
   if (typeof body !== 'object' || body === null) return body;
   if (Array.isArray(body) || body instanceof Uint8Array) return body;
@@ -105,7 +109,8 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       return;
     case 'prepare':
       out.u8(PREPARE);
-      writeRoute(out, request);
+      // An older release would ignore `commitAt`. No range has generation 0, so it refuses the request instead.
+      writeRoute(out, request.commitAt === undefined ? request : { ...request, generation: 0 });
       writePrepare(out, request);
       return;
     case 'run':
@@ -139,15 +144,32 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       writeSpan(out, request.span);
       out.f64(request.commitTs);
       return;
+    case 'recordReads':
+      out.u8(OTHER);
+      OTHER_CODEC.write(out, renamed({ ...request, ...AS_UNLOCK }, SENT_NAMES));
+      return;
     default:
       out.u8(OTHER);
       OTHER_CODEC.write(out, renamed(request, SENT_NAMES));
   }
 }
 
+function readOther(reader: ByteReader): RangeRequest {
+  const request = renamed(OTHER_CODEC.read(reader), READ_NAMES) as RangeRequest;
+  if (request.kind !== 'unlock' || !('readTs' in request)) return request;
+  const {
+    rangeId,
+    generation,
+    txnId,
+    spans,
+    readTs: ts,
+  } = request as unknown as RecordReadsRequest;
+  return { kind: 'recordReads', rangeId, generation, txnId, spans, readTs: ts };
+}
+
 export function readRequest(reader: ByteReader): RangeRequest {
   const tag = reader.u8();
-  if (tag === OTHER) return renamed(OTHER_CODEC.read(reader), READ_NAMES) as RangeRequest;
+  if (tag === OTHER) return readOther(reader);
   const rangeId = reader.varint();
   const generation = reader.varint();
   switch (tag) {
@@ -327,6 +349,8 @@ const HAS_DEFERRED = 16;
 const HAS_MORE_GRANTS = 32;
 /** The filters of the reads follow the additional grants. */
 const HAS_FILTERS = 64;
+/** `commitAt`, or 0, and the generation follow the filters. */
+const MAY_BACKDATE = 128;
 
 function writePrepare(out: ByteWriter, request: PrepareRequest): void {
   const { grants, participants } = request;
@@ -338,6 +362,7 @@ function writePrepare(out: ByteWriter, request: PrepareRequest): void {
       (grant === undefined ? 0 : HAS_GRANT) |
       (grants.length > 1 ? HAS_MORE_GRANTS : 0) |
       (isFiltered ? HAS_FILTERS : 0) |
+      (request.mayBackdate === true ? MAY_BACKDATE : 0) |
       (participants === undefined ? 0 : HAS_PARTICIPANTS) |
       (request.deferred.length === 0 ? 0 : HAS_DEFERRED),
   );
@@ -361,6 +386,9 @@ function writePrepare(out: ByteWriter, request: PrepareRequest): void {
     for (const more of grants.slice(1)) writeGrant(out, more);
   }
   if (isFiltered) writeFilters(out, request.reads);
+  if (request.mayBackdate !== true) return;
+  out.f64(request.commitAt ?? 0);
+  out.varint(request.generation);
 }
 
 function readPrepare(reader: ByteReader, rangeId: number, generation: number): PrepareRequest {
@@ -387,10 +415,14 @@ function readPrepare(reader: ByteReader, rangeId: number, generation: number): P
     participants: (flags & HAS_PARTICIPANTS) === 0 ? undefined : readSpans(reader),
     span: readSpan(reader),
   };
-  if ((flags & (HAS_MORE_GRANTS | HAS_FILTERS)) === 0) return request;
+  if ((flags & (HAS_MORE_GRANTS | HAS_FILTERS | MAY_BACKDATE)) === 0) return request;
   const more = (flags & HAS_MORE_GRANTS) === 0 ? [] : readList(reader, readGrant);
   const reads = (flags & HAS_FILTERS) === 0 ? request.reads : readFilters(reader, request.reads);
-  return { ...request, grants: [...request.grants, ...more], reads };
+  const whole = { ...request, grants: [...request.grants, ...more], reads };
+  if ((flags & MAY_BACKDATE) === 0) return whole;
+  const ts = readTs(reader);
+  const commitAt = ts === 0 ? undefined : ts;
+  return { ...whole, mayBackdate: true, commitAt, generation: reader.varint() };
 }
 
 function writeDeferred(out: ByteWriter, deferred: readonly DeferredProgram[]): void {

@@ -227,6 +227,13 @@ export interface PrepareRequest extends Routed {
    * always set it, and leaders do not read it.
    */
   readonly isFirstSend: boolean;
+  /** Asks for `RefusedReply.backdateTo` if a read is no longer valid (TXN-24). Older releases ignore this field. */
+  readonly mayBackdate?: boolean | undefined;
+  /**
+   * The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. Older
+   * releases refuse such a request as `moved`.
+   */
+  readonly commitAt?: Timestamp | undefined;
 }
 
 /**
@@ -304,6 +311,17 @@ export interface ReleaseRequest extends Routed {
   readonly txnId: TxnId;
 }
 
+/**
+ * Asks the leader to record reads, because the transaction may have to be backdated (TXN-24). `spans` are what it has
+ * scanned in this range at `readTs`. The request has no effect in older releases.
+ */
+export interface RecordReadsRequest extends Routed {
+  readonly kind: 'recordReads';
+  readonly txnId: TxnId;
+  readonly spans: readonly Span[];
+  readonly readTs: Timestamp;
+}
+
 /** Releases or downgrades some of the transaction's locks in this range, for `ROLLBACK TO SAVEPOINT`. */
 export interface UnlockRequest extends Routed {
   readonly kind: 'unlock';
@@ -366,6 +384,7 @@ export type RangeRequest =
   | VoteRequest
   | ForgetRequest
   | ReleaseRequest
+  | RecordReadsRequest
   | UnlockRequest
   | CheckGrantRequest
   | BlockersRequest
@@ -514,6 +533,8 @@ export interface RefusedReply {
    * releases do not send this field.
    */
   readonly isBlocked?: boolean;
+  /** The highest timestamp at which the range would accept the commit (TXN-24). Older releases do not send it. */
+  readonly backdateTo?: Timestamp;
 }
 /**
  * The request was proposed, but leadership was lost before it was applied, so it may or may not take effect. The sender

@@ -732,7 +732,7 @@ export class PlanBuilder {
     const goal = isSkipping(rel) ? candidatesGoal(needs.goal, contention) : needs.goal;
     const most = exactLimitOf(needs);
     const hasFirstRows = isSkipping(rel) && rel.input.kind === 'sort' && most !== undefined;
-    const lockCutoff = hasFirstRows ? requestCutoff(rel.input.keys) : undefined;
+    const lockCutoff = hasFirstRows ? requestCutoff(rel.input.keys, true) : undefined;
     const below = { ...needs, columns, limit, goal, cutoff: undefined, lockCutoff };
     const input = this.#build(rel.input, below);
     const { limitOf = () => needs.limit } = needs;

@@ -43,6 +43,7 @@ export class Counters implements AllDescribed<Counters> {
   txnsReadOnly = 0;
   latestReads = 0;
   txnRetries = 0;
+  txnsBackdated = 0;
   txnReplays = 0;
   txnsReplayed = 0;
   statementRestarts = 0;

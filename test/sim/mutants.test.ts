@@ -51,6 +51,7 @@ const BRIEF = { thinkMs: 100, minutes: 0.08 };
 const ALL = ['bank', 'lists', 'registers'];
 const TWO = ['lists', 'registers'];
 const PREDICATES = { workloads: ['predicates'], faults: [], minutes: 0.05 };
+const TALLIES = { workloads: ['tallies'], faults: [], minutes: 0.03 };
 const COORD = { workloads: ['coord'], faults: [], thinkMs: 300, minutes: 0.1 };
 /** Five nodes, so that a range's replicas can move and differ from the acceptors. The feeds bring their own writer. */
 const MOVING = { workloads: [], nodes: 5, reshapes: ['move'] } as const;
@@ -167,6 +168,8 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-21', ...PREDICATES, seed: 7 },
   { rule: 'TXN-21 nextval', ...PREDICATES, seed: 5 },
   { rule: 'TXN-22', ...PREDICATES, seed: 3 },
+  { rule: 'TXN-23', ...TALLIES, seed: 1 },
+  { rule: 'TXN-24', ...TALLIES, seed: 1 },
 ];
 
 const STALE_READ = /^G[\w-]+-realtime: /m;
@@ -228,6 +231,8 @@ const VIOLATIONS: Partial<Record<Rule, RegExp>> = {
   'TXN-20 used column': NO_SERIAL_ORDER,
   'TXN-21': NO_SERIAL_ORDER,
   'TXN-21 nextval': /drew a different value from a sequence/,
+  'TXN-23': /^tallies: tally/,
+  'TXN-24': /^tallies: tally/,
   'TXN-22': NO_SERIAL_ORDER,
 };
 

@@ -29,7 +29,9 @@ describe.each(Object.entries(LAYOUTS))('SKIP LOCKED on a table %s', (_, layout) 
 
   /** Ann scans and then raises the flag. Meanwhile Ben, who has seen the flag down, runs `change`. */
   async function skew(scan: string, change: string, also = 'SELECT'): Promise<string> {
-    await at.all(ann, ['BEGIN', scan]);
+    // `setval` rules out a replay. An index entry whose row is in another range cannot be filtered, and needs one.
+    const first = layout.length < 2 ? "SELECT setval('once', 1)" : 'SELECT';
+    await at.all(ann, ['BEGIN', first, scan]);
     expect(await run(ben, `BEGIN; SELECT n FROM flag; ${change}; COMMIT`)).toMatch(/COMMIT$/);
     return (await run(ann, `${also}; UPDATE flag SET n = 1; COMMIT`)).replace(/.*; /, '');
   }
@@ -40,10 +42,11 @@ describe.each(Object.entries(LAYOUTS))('SKIP LOCKED on a table %s', (_, layout) 
     ben = await at.world.settle(at.connect(at.leader));
     await at.all(ann, [
       'CREATE TABLE flag (id int PRIMARY KEY, n int); INSERT INTO flag VALUES (1, 0)',
-      'CREATE TABLE jobs (id int PRIMARY KEY, state text, rank int)',
+      'CREATE TABLE jobs (id int PRIMARY KEY, state text, rank int); CREATE SEQUENCE once',
       ...layout,
     ]);
-    for (const client of [ann, ben]) await run(client, 'SET read_reservations = off');
+    for (const client of [ann, ben])
+      await run(client, 'SET read_reservations = off; SET backdate_commits = off');
   });
 
   it.each([
@@ -92,6 +95,9 @@ describe.each(Object.entries(LAYOUTS))('SKIP LOCKED on a table %s', (_, layout) 
     expect(await skew(claim(1), add(5), add(40))).toBe('40001');
     await fill(10, 30);
     expect(await skew(claim(1), `${add(20)}; ${finish(30)}`, add(40))).toBe('COMMIT');
+    await fill(10, 30);
+    await run(ann, 'UPDATE jobs SET rank = 0');
+    expect(await skew(claim(1), finish(30), add(40))).toBe('COMMIT');
   });
 
   it('validates the time over which the snapshot moved while the claim was exempt', async () => {

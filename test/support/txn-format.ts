@@ -146,6 +146,8 @@ export function requestWords(
       return `${subject} is ${endWord(request.commitTs)}`;
     case 'vote':
       return `what is the status of ${subject}?`;
+    case 'recordReads':
+      return 'record the reads of the range';
     case 'checkGrant':
       return 'are the locks still held?';
     case 'split':

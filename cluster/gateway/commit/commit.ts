@@ -9,6 +9,8 @@
  * handled. If a vote is unknown, recovery determines the outcome before the client gets a reply. If recovery fails too,
  * the client gets 40003. A range that has split refuses the prepare. The attempt is then aborted durably, and retried
  * under a new id. The same happens if the only obstacle is an older prepare record that has read a written key.
+ *
+ * TXN-24: if every refusal names an earlier timestamp that its range would accept, a second attempt uses the lowest.
  */
 import { assert, must } from '../../../src/base/assert.ts';
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
@@ -19,7 +21,7 @@ import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
 import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -201,7 +203,7 @@ async function decide(
     if (ts === undefined) throw new KvError('conflict', 'the transaction was aborted');
     return ts;
   }
-  if (votes.length === 1 && moved && regroups < REGROUPS_MAX) {
+  if (votes.length === 1 && moved && regroups < REGROUPS_MAX && input.commitAt === undefined) {
     return commitSlow(services, input, regroups + 1);
   }
   const count = (blocked?.count ?? 0) + 1;
@@ -211,6 +213,16 @@ async function decide(
     await recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
     await services.env.scheduler.sleep(count - 1);
     return commitSlow(services, input, regroups, { first: blocked?.first ?? attemptId, count });
+  }
+  const commitAt = isAnswered && !moved ? backdateTarget(refusals) : undefined;
+  if (commitAt !== undefined) {
+    if (votes.length > 1) await recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
+    return commitBackdated(services, { ...input, commitAt }, refused?.changedKey);
+  }
+  if (input.commitAt !== undefined && moved) {
+    // The leader may run an older release, which refuses every backdated attempt in this way.
+    input.onAborting(recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO));
+    throw input.reads.conflictAt(undefined);
   }
   if (refused !== undefined || regroups >= REGROUPS_MAX) {
     const aborting = recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
@@ -234,6 +246,30 @@ async function decide(
     'unavailable',
     'a range of this transaction is unavailable; nothing was committed',
   );
+}
+
+/** Returns the highest timestamp that all the refusing ranges would accept, or undefined if there is none. */
+function backdateTarget(
+  refusals: readonly { readonly backdateTo?: Timestamp | undefined }[],
+): Timestamp | undefined {
+  const ts = Math.min(...refusals.map(({ backdateTo }) => backdateTo ?? TS_ZERO));
+  return ts > TS_ZERO && ts < Infinity ? (ts as Timestamp) : undefined;
+}
+
+/** If the backdated attempt fails too, the error names `changedKey`, which caused the first conflict. */
+async function commitBackdated(
+  services: TxnServices,
+  input: CommitInput,
+  changedKey: Key | undefined,
+): Promise<Timestamp> {
+  try {
+    const ts = await commitTxn(services, input);
+    reached('commit: was backdated');
+    services.env.counters.txnsBackdated++;
+    return ts;
+  } catch (error) {
+    throw error instanceof ReadConflict ? input.reads.conflictAt(changedKey) : error;
+  }
 }
 
 /**

@@ -41,6 +41,9 @@ export interface CommitInput {
   readonly onAborting: (aborting: Promise<void>) => void;
   /** The schema versions with which the writes were planned, except for the tables in `fenceWrites`. */
   readonly planned: readonly TableFence[];
+  /** Whether the commit may be backdated (TXN-24), and the timestamp once an attempt is. */
+  readonly mayBackdate: boolean;
+  readonly commitAt?: Timestamp;
 }
 
 /** The part of a transaction that falls into one range. */
@@ -165,6 +168,8 @@ export function prepareOf(
     stagedParts,
     grants: input.grants.of(descriptor),
     isFirstSend: true,
+    mayBackdate: input.mayBackdate,
+    commitAt: input.commitAt,
   };
 }
 

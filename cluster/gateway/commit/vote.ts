@@ -25,6 +25,7 @@ export type Vote =
       readonly isReadConflict?: boolean;
       readonly changedKey?: Key | undefined;
       readonly isBlocked?: boolean | undefined;
+      readonly backdateTo?: Timestamp | undefined;
     }
   | { readonly kind: 'moved' }
   /** The leader could not run the request's row programs. Nothing has happened. */
@@ -59,9 +60,16 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
     case 'refused':
       if (reply.reason === 'elsewhere') return { kind: 'elsewhere' };
       if (reply.reason !== 'moved') {
-        const { reason, changedKey, isBlocked } = reply;
+        const { reason, changedKey, isBlocked, backdateTo } = reply;
         const isReadConflict = reason === 'conflict';
-        return { kind: 'refused', why: REASONS[reason], isReadConflict, changedKey, isBlocked };
+        return {
+          kind: 'refused',
+          why: REASONS[reason],
+          isReadConflict,
+          changedKey,
+          isBlocked,
+          backdateTo,
+        };
       }
       services.router.learn(reply.descriptors);
       return { kind: 'moved' };

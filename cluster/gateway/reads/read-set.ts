@@ -52,6 +52,8 @@ interface Read extends Span {
 interface SkippingScan {
   /** The value of `ReadSet.count` before the scan's first read. */
   at: number;
+  /** Whether a later statement has continued the scan, as `FETCH` does. */
+  isResumed: boolean;
   readonly statement: object | undefined;
 }
 
@@ -163,6 +165,10 @@ export class ReadSet {
     return rows;
   }
 
+  get hasKeptChecks(): boolean {
+    return this.#keptChecks !== undefined;
+  }
+
   keepExistenceCheck(key: Key): void {
     (this.#keptChecks ??= new Set()).add(key);
   }
@@ -185,9 +191,11 @@ export class ReadSet {
   /** Returns false if there is no room for the scan. */
   #addCandidates(span: Span, filter: ReadFilter): boolean {
     const candidates = must(filter.candidates);
-    if (this.#skipping?.has(candidates) !== true) {
+    const known = this.#skipping?.get(candidates);
+    if (known !== undefined) known.isResumed ||= known.statement !== this.statement;
+    else {
       if (this.#candidateReads >= CANDIDATE_READS_MAX) return false;
-      const scan = { at: this.#count++, statement: this.statement };
+      const scan = { at: this.#count++, isResumed: false, statement: this.statement };
       (this.#skipping ??= new Map()).set(candidates, scan);
     }
     const { size } = candidates;
@@ -205,7 +213,9 @@ export class ReadSet {
   /** Makes the reads after the mark `count` depend on their whole spans. */
   dropFiltersSince(count: number): void {
     const scans = this.#skippingSince(count);
-    for (const [candidates] of scans) candidates.dropFilters();
+    for (const [candidates, { at, isResumed }] of this.#skipping ?? []) {
+      if (at >= count || isResumed) candidates.dropFilters();
+    }
     const from = Math.max(0, this.#spans.length - (this.#count - count - scans.length));
     for (const read of this.#spans.slice(from)) read.filter = undefined;
   }

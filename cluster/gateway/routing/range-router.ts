@@ -111,12 +111,14 @@ export class RangeRouter {
 
   /** Releases a transaction's locks in a range, without waiting for a reply. */
   castRelease(range: number, txnId: TxnId): void {
-    const leader = this.#leaders.get(range);
-    // If the leader is unknown, send the release to every replica. Followers ignore it.
-    const nodes = leader === undefined ? (this.byId(range)?.replicas ?? []) : [leader];
-    for (const node of nodes) {
-      this.#sender.cast(node, { kind: 'release', rangeId: range, generation: 0, txnId });
-    }
+    this.cast({ kind: 'release', rangeId: range, generation: 0, txnId });
+  }
+
+  /** Sends a request that needs no reply. If the leader is unknown, every replica gets it, and followers ignore it. */
+  cast(request: RangeRequest): void {
+    const leader = this.#leaders.get(request.rangeId);
+    const nodes = leader === undefined ? (this.byId(request.rangeId)?.replicas ?? []) : [leader];
+    for (const node of nodes) this.#sender.cast(node, request);
   }
 
   /** Releases a transaction's locks in a range. Resolves when the leader has replied, or is unknown or unreachable. */
@@ -405,6 +407,8 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         generation,
         onePhase: request.onePhase,
         isFirstSend: request.isFirstSend,
+        mayBackdate: request.mayBackdate,
+        commitAt: request.commitAt,
         attemptId: request.attemptId,
         txnId: request.txnId,
         readTs: request.readTs,

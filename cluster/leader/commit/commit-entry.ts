@@ -6,6 +6,7 @@
 import type { AttemptId } from '../../../src/base/ids.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { RangeReply, Write } from '../../protocol/requests.ts';
 import type { Command } from '../../replica/command.ts';
 import { isPublishedByAppends } from '../../replica/publication.ts';
@@ -19,13 +20,13 @@ import { deletesOf, holderKeys } from './pending-writes.ts';
  * those of row programs.
  */
 export function proposeCommit(
-  { replica, leader, commit, snapshot, result }: CommitJob,
+  job: CommitJob,
   { reads, stagedSpans }: Footprint,
   writes: readonly Write[],
 ): Promise<RangeReply> {
-  const { hlc, env } = replica.host;
-  if (snapshot !== undefined) hlc.forward(snapshot);
-  const ts = hlc.next();
+  const { replica, leader, commit, result } = job;
+  const { env } = replica.host;
+  const ts = timestampOf(job);
   const { attemptId, txnId, onePhase, stagedParts, lockedKeys } = commit;
   leader.watch.noteCommit(writes, commit.reads);
   const holder: PendingCommit = {
@@ -43,6 +44,13 @@ export function proposeCommit(
     sinceMs: env.clock.monotonicMs(),
     waiters: [],
   };
+  const { recentReads } = leader;
+  if (recentReads !== undefined) {
+    recentReads.noteWrites(txnId, holder.keys, ts);
+    // The reads of a prepare record are recorded with its decision, which has the commit timestamp.
+    if (onePhase) recentReads.noteSpans([...commit.reads, ...reads], ts);
+    recentReads.noteKeys(job.programReads ?? [], ts);
+  }
   const { anchor, span, participants } = commit;
   const command: Command = onePhase
     ? { kind: 'commit', ts, attemptId, writes, stagedParts }
@@ -67,6 +75,21 @@ export function proposeCommit(
     if (replica.propose(leader, command, done, holder)) return;
     resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
   });
+}
+
+function timestampOf({ replica, leader, commit, snapshot }: CommitJob): Timestamp {
+  const { hlc } = replica.host;
+  if (commit.commitAt !== undefined) {
+    hlc.forward(commit.commitAt);
+    return commit.commitAt;
+  }
+  if (snapshot !== undefined) hlc.forward(snapshot);
+  if (leader.recentReads !== undefined) {
+    leader.recentReads.cover(leader.guard.coveredCount, hlc.read());
+    // Leave a timestamp free between all earlier reads and this write, for a commit that is backdated (TXN-24).
+    hlc.next();
+  }
+  return hlc.next();
 }
 
 /**

@@ -45,6 +45,7 @@ export function runPrograms(job: CommitJob): ProgramRun {
     if (isPromise(hasRun) || hasRun === false || !hasWritten) return undefined;
     if (hasRun !== true) job.result = hasRun;
   }
+  job.programReads = txn.readKeys;
   const writes = txn.takeWrites();
   const isAnnounced = (write: Write): boolean =>
     programs.some(({ key }) => key === undefined || key === write.key);

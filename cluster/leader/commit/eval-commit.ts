@@ -11,7 +11,8 @@
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
- *    excludes do not count (TXN-20, filtered-reads.ts).
+ *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
+ *    (TXN-24, backdated-commit.ts).
  * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
  *    last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
@@ -30,10 +31,11 @@ import { pointSpan, spanCovers } from '../../../src/base/span.ts';
 import { TS_ZERO, maxTimestamp } from '../../../src/base/timestamp.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
-import type { PrepareRequest, RangeReply, Write } from '../../protocol/requests.ts';
+import type { PrepareRequest, RangeReply, RefusedReply, Write } from '../../protocol/requests.ts';
 import { isPublishedByAppends, oncePublished } from '../../replica/publication.ts';
 import { horizonAt } from '../../replica/range-state.ts';
 import type { Replica } from '../../replica/replica.ts';
+import { isValidAt, keepRecordOfReads, withBackdateHint } from './backdated-commit.ts';
 import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
 import { isWait, waitUntil } from './commit-job.ts';
@@ -64,6 +66,7 @@ export function prepareTxn(
   leader: LeaderState,
   request: PrepareRequest,
 ): MaybePromise<RangeReply> {
+  if (request.mayBackdate === true) keepRecordOfReads(replica, leader);
   return commit({
     replica,
     leader,
@@ -82,6 +85,7 @@ export function prepareTxn(
     turn: undefined,
     claim: undefined,
     result: undefined,
+    programReads: undefined,
   });
 }
 
@@ -138,9 +142,12 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const changes = runPrograms(job);
   if (changes === undefined) return ELSEWHERE;
   if (isObstacle(changes)) return waitUntil(waitForTurn(job, changes));
-  const { reads, checked, kept } = applyFilters(job, footprint);
+  const filtered = applyFilters(job, footprint);
+  if (filtered === undefined) return readConflict(undefined);
+  const { reads, checked, kept } = filtered;
   const obstacle = findObstacle(job, checked);
-  if (obstacle !== undefined) return obstacle;
+  if (obstacle !== undefined)
+    return obstacle.kind === 'wait' ? obstacle : withBackdateHint(job, obstacle);
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
   const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job, reads);
@@ -150,7 +157,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
       mvcc.freezeCount(),
     );
   }
-  if (!holds) return invalidReads(job, reads);
+  if (!holds) return withBackdateHint(job, invalidReads(job, reads));
   const writes = mergeWrites(footprint.writes, changes);
   const queued = waitForReservations(job, writes);
   if (queued !== undefined) {
@@ -299,16 +306,17 @@ interface Filtered {
   readonly kept: Footprint;
 }
 
-function applyFilters(
-  { replica, leader, commit, snapshot }: CommitJob,
-  footprint: Footprint,
-): Filtered {
-  if (snapshot === undefined || !hasFilters(commit.reads)) {
+/** The reads of a backdated attempt are all validated here. Returns undefined if such an attempt is invalid. */
+function applyFilters(job: CommitJob, footprint: Footprint): Filtered | undefined {
+  const { replica, leader, commit, snapshot } = job;
+  const { commitAt } = commit;
+  if (snapshot === undefined || (commitAt === undefined && !hasFilters(commit.reads))) {
     return { reads: commit.reads, checked: footprint, kept: footprint };
   }
   const rows = new Set<Key>();
   const asked = { reads: commit.reads, fromTs: snapshot };
-  const reads = unsettledReads(replica, leader.pending, asked, rows);
+  if (commitAt !== undefined && !isValidAt(job, commitAt, rows)) return undefined;
+  const reads = commitAt === undefined ? unsettledReads(replica, leader.pending, asked, rows) : [];
   const { writes, stagedSpans } = footprint;
   // The record gets plain spans, so that it does not keep the filters in memory.
   const spans = commit.onePhase ? [] : footprint.reads.map(({ start, end }) => ({ start, end }));
@@ -322,7 +330,7 @@ function applyFilters(
 function invalidReads(
   { replica, snapshot = TS_ZERO }: CommitJob,
   reads: readonly Span[],
-): RangeReply {
+): RefusedReply {
   return readConflict(changedKeyOf(replica, reads, snapshot));
 }
 

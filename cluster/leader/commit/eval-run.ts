@@ -73,6 +73,7 @@ export function runAndCommit(
     turn: undefined,
     claim: undefined,
     result: undefined,
+    programReads: undefined,
   };
   // If latest reads require a gather anyway (TXN-5), the commit performs it once its keys are known. That gather also
   // serves as the transaction's initial one.

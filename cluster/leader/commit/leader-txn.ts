@@ -45,6 +45,8 @@ const ANY = { strength: 'update' } as const;
 export class LeaderTxn extends ProgramTxn implements KvTxn {
   /** Set if the program was stopped by something that it has to wait for. */
   obstacle: Obstacle | undefined;
+  /** The keys that the programs have read. They are collected only while the leader records reads (TXN-24). */
+  readKeys: Key[] | undefined;
   readonly #replica: Replica;
   readonly #leader: LeaderState;
   readonly #txnId: TxnId;
@@ -179,6 +181,7 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
 
   #newest(key: Key): { value: Uint8Array | null | undefined; ts?: Timestamp } | undefined {
     for (const write of this.#writes) if (write.key === key) return write;
+    if (this.#leader.recentReads !== undefined) (this.readKeys ??= []).push(key);
     const { pending } = this.#leader;
     const inFlight = pending.size === 0 ? undefined : pending.inFlight(key);
     if (inFlight !== undefined && 'value' in inFlight) return inFlight;

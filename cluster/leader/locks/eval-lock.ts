@@ -367,6 +367,11 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     const raised = raiseCeiling(replica, leader, snapshot);
     return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
   }
+  if (leader.recentReads !== undefined) {
+    const keys = job.keys.filter((key) => !job.skipped.has(key));
+    leader.recentReads.noteKeys([...keys, ...request.alsoRead], snapshot);
+    if (isMoving) leader.recentReads.noteSpans(request.revalidate, snapshot);
+  }
   if (isMoving && request.revalidate.length > 0) {
     const asked = { reads: request.revalidate, fromTs: request.readTs };
     const reads = unsettledReads(replica, leader.pending, asked);

@@ -73,6 +73,9 @@ export function readKeys(
     isNonTransactional: request.isNonTransactional,
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
+  if (request.isNonTransactional !== true) {
+    leader.recentReads?.noteKeys(keys, request.ts, latestNumber(leader, request.ts));
+  }
   return keysAt(replica, request, readAt(replica, leader, request.ts));
 }
 
@@ -90,7 +93,13 @@ export function readSpan(
     isGuarded: () => leader.guard.blocksSpan(span),
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
+  leader.recentReads?.noteSpans([span], request.ts, latestNumber(leader, request.ts));
   return rowsAt(replica, request, readAt(replica, leader, request.ts));
+}
+
+/** Returns the number of the latest read that has just been admitted, or 0 for a snapshot read. */
+function latestNumber(leader: LeaderState, ts: Timestamp): number {
+  return ts === 0 ? leader.guard.readCount : 0;
 }
 
 /**
@@ -113,6 +122,9 @@ export function closedPositionFor(
   ts: Timestamp,
 ): LogPosition | undefined {
   if (leader.pending.hasAtOrBelow(ts)) return undefined;
+  // TXN-24: the leader will not see the reads that followers serve.
+  if (leader.recentReads?.tryClose(ts, replica.host.env.clock.monotonicMs()) === false)
+    return undefined;
   const { appliedIndex: index, appliedTerm: term } = replica.state;
   return { index, term };
 }
@@ -142,6 +154,7 @@ export function revalidate(
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
+  leader.recentReads?.noteSpans(request.spans, toTs);
   const same = areUnchanged(replica, { reads, fences }, fromTs);
   const reply = thenMaybe(same, (isSame) => {
     const holds = isSame && rowsExistAt(replica.host.mvcc, request.spans, toTs);

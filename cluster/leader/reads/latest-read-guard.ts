@@ -30,6 +30,16 @@ export class LatestReadGuard {
     this.#reads++;
   }
 
+  /** Latest reads are numbered from 1. This is the number of the last one. */
+  get readCount(): number {
+    return this.#reads;
+  }
+
+  /** The number of the last latest read that a completed gather covers. */
+  get coveredCount(): number {
+    return this.#coveredReads;
+  }
+
   /** Whether a latest read has been admitted since the last completed gather began. */
   get needsGather(): boolean {
     return this.#coveredReads < this.#reads && !isBroken('TXN-5');

@@ -553,6 +553,7 @@ export class LockOperator implements Operator {
     for (;;) {
       if (this.#batch.length === 0) {
         const batch = yield* this.#input.next();
+        this.#txn.noteLockingScan?.();
         if (batch === undefined) return undefined;
         this.#batch = batch;
       }

@@ -142,6 +142,7 @@ export class SkipLockedOperator implements Operator {
     if (!reads.isClaim || reads.hasTaken) return;
     if (txn.snapshotTs !== reads.firstTs) throw rowChanged();
     reads.isClaim = false;
+    txn.noteLockingScan?.();
   }
 
   #noteReturned(rows: Batch): void {
@@ -160,6 +161,7 @@ export class SkipLockedOperator implements Operator {
     reads.firstTs ??= txn.snapshotTs;
     const batch = yield* this.#input.next();
     reads.firstTs ??= txn.snapshotTs;
+    txn.noteLockingScan?.();
     const returned = this.#returned;
     if (returned === undefined) return batch;
     return batch?.filter((row) => !returned.has(this.#identityOf(row)));

@@ -19,17 +19,24 @@ import type { PlanNode } from '../plan-node.ts';
 /** Offers a sort's cutoff to the scans below it while they are planned. */
 export interface CutoffRequest {
   /** Identifies the sort. A scan that can use the cutoff sets `isUsed`. */
-  readonly sort: { isUsed: boolean };
+  readonly sort: {
+    isUsed: boolean;
+    /** Below SKIP LOCKED, the number of sort keys. Rows that tie in all of them are then excluded too. */
+    readonly keysToTie?: number | undefined;
+  };
   /** Some leading sort keys, as expressions over the rows of the node that is being planned. */
   readonly keys: readonly SortKeyRel[];
 }
 
-export function requestCutoff(keys: readonly SortKeyRel[]): CutoffRequest | undefined {
+export function requestCutoff(
+  keys: readonly SortKeyRel[],
+  excludesTies = false,
+): CutoffRequest | undefined {
   if (keys.some(({ expr }) => mayBeObserved(expr))) return undefined;
   const isPlain = ({ expr }: SortKeyRel): boolean =>
     !mayWait(expr) && !mayOffload([expr]) && expr.type.collation === undefined;
   return withKeys(
-    { isUsed: false },
+    { isUsed: false, keysToTie: excludesTies ? keys.length : undefined },
     keys.map((key) => (isPlain(key) ? key : undefined)),
   );
 }

@@ -59,6 +59,8 @@ export interface FilterShape {
   readonly conditions: readonly Scalar[];
   /** The sort keys that the cutoff refers to. */
   readonly order: readonly SortKeyRel[];
+  /** Set for SKIP LOCKED, where other workers take the rows that tie with the cutoff. Older releases ignore it. */
+  readonly excludesTies?: boolean;
 }
 
 /** Serializes a shape or a part of one. Throws `SqlError` if another node could not decode it. */
@@ -146,7 +148,8 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       if (!conditions.every((condition) => condition(row, frame) === true)) return false;
       // A row that ties with the last one could have been returned in its place.
       const values = keys.map(({ evaluate }) => evaluate(row));
-      return compareKeys(keys, values, last) <= 0;
+      const place = compareKeys(keys, values, last);
+      return place < 0 || (place === 0 && (shape.excludesTies !== true || keys.length === 0));
     };
     return {
       rowKeyOf: (key, value) => {

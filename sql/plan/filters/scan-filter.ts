@@ -278,6 +278,7 @@ class ShapeBuilder {
       ...this.#storedColumns(this.#slots, this.#parameters),
       conditions: this.#conditions,
       order: this.#order,
+      ...(this.#order.length === this.#scan.cutoff?.sort.keysToTie && { excludesTies: true }),
     };
     return {
       shape: shapeText(shape),

@@ -80,6 +80,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('statement_timeout'),
   milliseconds('transaction_timeout'),
   milliseconds('lock_timeout'),
+  bool('backdate_commits', 'on'),
   bool('read_reservations', 'on'),
   milliseconds('reservation_timeout', '1s'),
   milliseconds('idle_in_transaction_session_timeout'),

@@ -123,6 +123,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The most recently cached roles. */
   #roles: RolesDescriptor;
+  /** An autocommit statement is retried instead. The holder of an advisory lock must follow the previous holder. */
+  readonly #mayBackdate = (): boolean =>
+    this.block?.isExplicit !== false &&
+    !this.advisory.isInUse &&
+    this.settings.show('backdate_commits') === 'on';
 
   constructor(
     shared: SharedState,
@@ -285,7 +290,16 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
     const { group } = this.advisory;
     const { signal } = this;
-    const txn = kv.begin({ txnMaxBytes, signal, hasLostLately, group, asOf, skipsRowLocks });
+    const mayBackdate = this.#mayBackdate;
+    const txn = kv.begin({
+      txnMaxBytes,
+      signal,
+      hasLostLately,
+      group,
+      asOf,
+      skipsRowLocks,
+      mayBackdate,
+    });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
     const block = new TransactionBlock(

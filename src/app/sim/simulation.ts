@@ -135,6 +135,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['etcd', 0.1],
   ['slots', 0.1],
   ['subscription', 0.1],
+  ['tallies', 0.15],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;

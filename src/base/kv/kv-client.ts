@@ -224,6 +224,8 @@ export interface BeginOptions {
    * validates those reads, so whichever of the two commits later gets a conflict.
    */
   readonly skipsRowLocks?: boolean | undefined;
+  /** Tells whether the commit may be backdated (TXN-24). It is asked after a locking scan, and again at the commit. */
+  readonly mayBackdate?: (() => boolean) | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */
@@ -313,6 +315,12 @@ export interface KvTxn {
     table: TableFence | undefined,
     options: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult>;
+
+  /**
+   * Reports that a locking clause has read rows to lock, or found none. The commit of a transaction block may then be
+   * backdated (TXN-24). Absent in implementations that never backdate.
+   */
+  noteLockingScan?(): void;
 
   /** Buffers a write. This transaction's reads see it immediately, and other transactions see it after the commit. */
   put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void>;

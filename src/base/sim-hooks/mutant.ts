@@ -67,6 +67,7 @@ export const RULES = [
   'TXN-21 nextval',
   'TXN-22',
   'TXN-23',
+  'TXN-24',
   'TXN-27',
 ] as const;
 export type Rule = (typeof RULES)[number];

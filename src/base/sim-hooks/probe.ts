@@ -27,6 +27,8 @@ export const PROBES = [
   'clock: the acceptors changed during a round',
   'clock: a gather needed no round',
   'clock: a slow round was resent to all acceptors',
+  'commit: a later read prevented backdating',
+  'commit: was backdated',
   'commit: a staged part arrived out of order',
   'commit: the descriptor of a participant had to be fetched',
   'commit: the outcome was not known',

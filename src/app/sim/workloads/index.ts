@@ -22,6 +22,7 @@ import { pipelining } from './pipelining.ts';
 import { deferredUpdates } from './deferred-updates.ts';
 import { slots } from './slots.ts';
 import { subscription } from './subscription.ts';
+import { tallies } from './tallies.ts';
 import { tableChanges } from './table-changes.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
@@ -50,4 +51,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   etcd,
   slots,
   subscription,
+  tallies,
 };

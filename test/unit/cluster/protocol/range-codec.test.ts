@@ -26,7 +26,7 @@ const route = { rangeId: number, generation: number };
 const openedBy = fc.option(fc.integer({ min: 1, max: NODE_ID_MAX }), { nil: undefined });
 const openedAt = fc.option(number, { nil: undefined });
 
-const requests = fc.oneof(
+const plainRequests = fc.oneof(
   fc.record({
     kind: fc.constant('get'),
     ...route,
@@ -102,10 +102,24 @@ const requests = fc.oneof(
     span,
     commitTs: number,
   }),
+  fc.record({
+    kind: fc.constant('recordReads'),
+    ...route,
+    txnId: latin1(13),
+    spans: list(span),
+    readTs: number,
+  }),
   fc.record({ kind: fc.constant('describe'), ...route }),
   fc.record({ kind: fc.constant('vote'), ...route, attemptId: latin1(13), anchor: key, span }),
   fc.record({ kind: fc.constant('checkGrant'), ...route, txnId: latin1(13), grant }),
 ) as fc.Arbitrary<unknown> as fc.Arbitrary<RangeRequest>;
+
+const requests = fc
+  .tuple(
+    plainRequests,
+    fc.constantFrom({}, { mayBackdate: true }, { mayBackdate: true, commitAt: 7 }),
+  )
+  .map(([request, more]) => (request.kind === 'prepare' ? { ...request, ...more } : request));
 
 const position = fc.record({ index: fc.integer({ min: 1 }), term: number });
 const closedBehind = fc.option(position, { nil: undefined });
@@ -162,6 +176,22 @@ it('fields that are encoded by name keep their wire names', () => {
     lockId: 'b',
     grant: { stay: 2 },
   });
+});
+
+it('an older release refuses a backdated attempt, and ignores a request to record reads', () => {
+  const [prepare] = fc.sample(
+    plainRequests.filter(({ kind }) => kind === 'prepare'),
+    1,
+  );
+  const routeOf = (more: object): number[] => {
+    const request = { ...prepare, rangeId: 3, generation: 5, mayBackdate: true, ...more };
+    return [...encode(MESSAGES.range.request, request).subarray(1, 3)];
+  };
+  expect(routeOf({})).toEqual([3, 5]);
+  expect(routeOf({ commitAt: 7 })).toEqual([3, 0]);
+  const sent = encode(MESSAGES.range.request, { kind: 'recordReads', txnId: 'a', readTs: 7 });
+  const nothing = { kind: 'unlock', lockId: 'a', keys: [], weakened: [], fences: [] };
+  expect(unpack(sent.subarray(1))).toMatchObject(nothing);
 });
 
 describe.each([

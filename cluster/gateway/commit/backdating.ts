@@ -1,0 +1,69 @@
+/**
+ * Prepares a transaction with a locking scan for a backdated commit (TXN-24), by asking the leaders of its ranges to
+ * record reads. These messages are not answered. If one is lost, the commit may abort with a serialization conflict.
+ */
+import type { TxnId } from '../../../src/base/ids.ts';
+import { TABLES_SPAN } from '../../../src/base/kv/keyspace.ts';
+import type { Key, Span } from '../../../src/base/span.ts';
+import { intersectSpans, keyAfter, spanContains } from '../../../src/base/span.ts';
+import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+
+/** The most ranges that one transaction asks, and the most spans that it names to each. */
+const RANGES_MAX = 16;
+const SPANS_MAX = 16;
+
+export class Backdating {
+  readonly #router: RangeRouter;
+  readonly #txnId: TxnId;
+  readonly #asked = new Set<number>();
+
+  constructor(router: RangeRouter, txnId: TxnId) {
+    this.#router = router;
+    this.#txnId = txnId;
+  }
+
+  /** Asks the ranges that the transaction has scanned, and those with the rows that it found through an index. */
+  noteReads(reads: readonly Span[], readTs: Timestamp): void {
+    const scans = reads.filter(isTableScan);
+    if (scans.length === 0) return;
+    for (const read of reads) {
+      if (!spanContains(TABLES_SPAN, read.start)) continue;
+      const ranges = isTableScan(read)
+        ? this.#router.covering(read)
+        : [this.#router.find(read.start)];
+      for (const range of ranges) {
+        if (this.#asked.size >= RANGES_MAX) return;
+        if (this.#asked.has(range.rangeId)) continue;
+        const here = scans.flatMap((scan) => intersectSpans(scan, range) ?? []);
+        this.#ask(range, here.slice(-SPANS_MAX), readTs);
+      }
+    }
+  }
+
+  noteWrite(key: Key, readTs: Timestamp): void {
+    if (this.#asked.size > 0) this.#ask(this.#router.find(key), [], readTs);
+  }
+
+  /** The transaction has ended in this range, whose leader knows that. */
+  noteReleased(rangeId: number): void {
+    this.#asked.delete(rangeId);
+  }
+
+  end(): void {
+    for (const rangeId of this.#asked) this.#router.castRelease(rangeId, this.#txnId);
+  }
+
+  #ask({ rangeId }: RangeDescriptor, spans: readonly Span[], readTs: Timestamp): void {
+    if (this.#asked.has(rangeId) || this.#asked.size >= RANGES_MAX) return;
+    this.#asked.add(rangeId);
+    const txnId = this.#txnId;
+    this.#router.cast({ kind: 'recordReads', rangeId, generation: 0, txnId, spans, readTs });
+  }
+}
+
+/** Returns whether a read is a scan of a table or index, and neither a point read nor an existence check. */
+export function isTableScan({ start, end }: Span): boolean {
+  return start < end && end !== keyAfter(start) && spanContains(TABLES_SPAN, start);
+}

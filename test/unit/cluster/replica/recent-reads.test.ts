@@ -1,0 +1,47 @@
+/** Tests that the record of reads never allows a write below a read, however much it has had to forget (TXN-24). */
+import { describe, expect, it } from 'vitest';
+import { RecentReads } from '../../../../cluster/leader/reads/recent-reads.ts';
+import { seededRandom } from '../../../../src/app/sim/world.ts';
+import type { Key } from '../../../../src/base/span.ts';
+import type { Timestamp } from '../../../../src/base/timestamp.ts';
+
+const KEYS = 40;
+const at = (ts: number): Timestamp => ts as Timestamp;
+
+describe('the record of reads', () => {
+  it.each([
+    { padding: 0, isExact: true },
+    { padding: 30_000, isExact: false },
+  ])('agrees with a model, for keys of $padding more bytes', ({ padding, isExact }) => {
+    const random = seededRandom(7);
+    const keyOf = (n: number): Key => `\x10${String(100 + n)}${'x'.repeat(padding)}` as Key;
+    const record = new RecentReads(at(0), 0);
+    const reads: { from: number; to: number; ts: number; number: number }[] = [];
+    const answers = new Set<string>();
+    let latest = 0;
+    for (let now = 1; now < 600; now++) {
+      const from = random.int(0, KEYS);
+      const to = from + random.int(0, 3);
+      const number = random.next() < 0.2 ? ++latest : 0;
+      const ts = at(now - random.int(0, 5));
+      if (to === from) record.noteKeys([keyOf(from)], ts, number);
+      else record.noteSpans([{ start: keyOf(from), end: keyOf(to) }], ts, number);
+      reads.push({ from, to: Math.max(to, from + 1), ts: number > 0 ? Infinity : ts, number });
+      if (random.next() < 0.05) {
+        const covered = latest - random.int(0, 1);
+        record.cover(covered, at(now));
+        for (const read of reads) if (read.ts === Infinity && read.number <= covered) read.ts = now;
+      }
+      const [written, below] = [random.int(0, KEYS), Math.max(1, now - random.int(0, 20))];
+      const isRead = reads.some(
+        (read) => read.from <= written && written < read.to && read.ts >= below,
+      );
+      answers.add(`read ${isRead}, allowed ${record.areUnreadFrom([keyOf(written)], at(below))}`);
+    }
+    expect([...answers].sort()).toEqual([
+      ...(isExact ? [] : ['read false, allowed false']),
+      'read false, allowed true',
+      'read true, allowed false',
+    ]);
+  });
+});
