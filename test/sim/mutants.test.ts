@@ -294,9 +294,12 @@ async function expectViolation(attack: Attack): Promise<void> {
   const violation = must(VIOLATIONS[rule], `add the violation of ${rule} to VIOLATIONS`);
   const others: string[] = [];
   for (let seed = first; seed < first + SEEDS_MAX; seed++) {
-    const { failure } = await withBroken(rule, () => simulate(optionsOf(attack, seed)));
+    const options = optionsOf(attack, seed);
+    const { failure, failedAtMs = Infinity } = await withBroken(rule, () => simulate(options));
     if (failure === undefined) continue;
-    const control = await simulate(optionsOf(attack, seed));
+    // The control run only needs to get past the time of the failure.
+    const minutes = Math.min(options.minutes, failedAtMs / 60_000);
+    const control = await simulate({ ...optionsOf(attack, seed), minutes });
     expect(control.failure, `seed ${seed} fails with ${rule} intact`).toBeUndefined();
     if (violation.test(failure)) {
       if (seed > first) console.log(`The search for ${rule} is faster with seed: ${seed}`);
