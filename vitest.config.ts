@@ -12,26 +12,27 @@ import { SlowestFiles } from './test/support/slowest-files.ts';
 
 /** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
 const TOO_SLOW = [
-  'test/golden/sql/waiting-*.test.ts',
+  'test/golden/sql/{local-long,waiting-*}.test.ts',
   'test/unit/bench/**/*.test.ts',
+  'test/unit/{base/sorted-map,bin/migrate,sql/types/json,storage/engine/damage}.test.ts',
   'test/unit/cluster/{gateway/write-buffer,gateway/write-spill,replica/outcome-table}.test.ts',
   'test/unit/console/prompt.test.ts',
   'test/unit/history/metrics-history.test.ts',
-  'test/unit/import/{ambiguity,import-file,xlsx}.test.ts',
+  'test/unit/import/{ambiguity,import-file,text-forms,xlsx}.test.ts',
   'test/unit/sql/exec/{copy,index-filler,large-cascades,node-memory,offloaded-calls,spilling}.test.ts',
-  'test/unit/sql/{introspection/system-catalog,parser/parse,replication/subscription-worker}.test.ts',
+  'test/unit/sql/{introspection/{catalog-work,system-catalog},parser/parse,replication/subscription-worker}.test.ts',
   'test/unit/sql/plan/{complexity,correlated,rows-read}.test.ts',
-  'test/unit/sql/session/{access-matrix,privileges,restore}.test.ts',
   'test/unit/sql-checker/oracle.test.ts',
-  'test/unit/storage/{mvcc/live-size,mvcc/memtable,raftlog/raft-log-recovery}.test.ts',
+  'test/unit/sql/session/{access-matrix,index-suggestions,large-statements,long-texts,privileges,restore}.test.ts',
+  'test/unit/storage/mvcc/{live-size,memtable,mvcc-level,version-rows}.test.ts',
+  'test/unit/storage/raftlog/raft-log-recovery.test.ts',
   'test/unit/testing/{cluster,explore}.test.ts',
 ];
-const SMOKE = ['test/e2e/smoke.test.ts', 'test/sim/determinism.test.ts'];
 const QUICK = [
   'test/{unit,golden,compliance}/**/*.test.ts',
   'test/docs/generated/**/*.test.ts',
   'test/tidy.test.ts',
-  ...SMOKE,
+  'test/e2e/smoke.test.ts',
 ];
 const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
 const SIM = ['test/sim/**/*.test.ts'];
@@ -92,7 +93,7 @@ export default defineConfig({
     projects: [
       { test: tier('quick', QUICK, TOO_SLOW) },
       { test: { ...tier('slow', SLOW, []), ...LOW_PRIORITY } },
-      { test: { ...tier('sim', SIM, SMOKE), ...LOW_PRIORITY } },
+      { test: { ...tier('sim', SIM, []), ...LOW_PRIORITY } },
       {
         test: {
           ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),

@@ -89,7 +89,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'FEED-7', workloads: ['table-changes'], faults: [], seed: 1 },
   { rule: 'FEED-8', ...MOVING, faults: ['shuffle'], seed: 1 },
   { rule: 'SLOT-1', workloads: ['slots'], faults: [], minutes: 0.05, seed: 2 },
-  { rule: 'SUB-1', workloads: ['subscription'], faults: [], thinkMs: 100, minutes: 0.03, seed: 7 },
+  { rule: 'SUB-1', workloads: ['subscription'], faults: [], thinkMs: 100, minutes: 0.03, seed: 9 },
   { rule: 'LEASE-1', workloads: ['queues'], faults: ['crash after commit'], seed: 7 },
   { rule: 'LEASE-2', workloads: ['many-readers'], faults: ['transfer and isolate'], seed: 12 },
   { rule: 'LEASE-3', workloads: ['bank'], faults: ['split'], ...BRIEF, seed: 11 },

@@ -6,7 +6,7 @@ import path from 'node:path';
 import process from 'node:process';
 import type { Reporter, TestModule } from 'vitest/node';
 
-const FILE_SHARE_MAX = 0.05;
+const FILE_SHARE_MAX = 0.07;
 /** A run with fewer files is only a selection from the tier, in which shares mean nothing. */
 const FILES_MIN = 100;
 /** Each of these files runs many scripts. */

@@ -16,8 +16,39 @@ export const ALL_SCRIPTS: readonly string[] = readdirSync(SCRIPTS_DIR)
   .filter((name) => name.endsWith('.txt'))
   .sort();
 
+/** The scripts that take the most CPU time. The slow tier runs them in place of the quick tier. */
+export const LONG_SCRIPTS: readonly string[] = [
+  'alter-hierarchies.txt',
+  'analyze.txt',
+  'catalogs.txt',
+  'collations.txt',
+  'composite-types.txt',
+  'coord-extension.txt',
+  'coord-fenced-tables.txt',
+  'ctid.txt',
+  'domains.txt',
+  'event-order.txt',
+  'functions-indexed.txt',
+  'historical-privileges.txt',
+  'inverted-indexes.txt',
+  'json-paths.txt',
+  'min-max.txt',
+  'notifications.txt',
+  'number-types.txt',
+  'publications.txt',
+  'read-filters.txt',
+  'routine-catalogs.txt',
+  'temporary.txt',
+  'trigger-semantics.txt',
+  'windows.txt',
+];
+
 export function scriptsOfShard(shard: 'even' | 'odd'): readonly string[] {
   return ALL_SCRIPTS.filter((_, i) => i % SHARD_COUNT === (shard === 'even' ? 0 : 1));
+}
+
+export function shortScriptsOfShard(shard: 'even' | 'odd'): readonly string[] {
+  return scriptsOfShard(shard).filter((name) => !LONG_SCRIPTS.includes(name));
 }
 
 /** Defines one test for each script, each with its own host. */

@@ -1,5 +1,5 @@
-/** Runs the even half of the golden SQL scripts on a key-value store that responds synchronously. */
+/** Runs the even half of the short golden SQL scripts on a key-value store that responds synchronously. */
 import { localHost } from '../../support/script-host.ts';
-import { describeSqlScripts, scriptsOfShard } from '../../support/script-shards.ts';
+import { describeSqlScripts, shortScriptsOfShard } from '../../support/script-shards.ts';
 
-describeSqlScripts('sql scripts', scriptsOfShard('even'), () => localHost({ isAsync: false }));
+describeSqlScripts('sql scripts', shortScriptsOfShard('even'), () => localHost({ isAsync: false }));

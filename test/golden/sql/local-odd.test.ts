@@ -1,5 +1,5 @@
-/** Runs the odd half of the golden SQL scripts on a key-value store that responds synchronously. */
+/** Runs the odd half of the short golden SQL scripts on a key-value store that responds synchronously. */
 import { localHost } from '../../support/script-host.ts';
-import { describeSqlScripts, scriptsOfShard } from '../../support/script-shards.ts';
+import { describeSqlScripts, shortScriptsOfShard } from '../../support/script-shards.ts';
 
-describeSqlScripts('sql scripts', scriptsOfShard('odd'), () => localHost({ isAsync: false }));
+describeSqlScripts('sql scripts', shortScriptsOfShard('odd'), () => localHost({ isAsync: false }));
