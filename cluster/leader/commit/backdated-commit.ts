@@ -68,7 +68,10 @@ export function withBackdateHint(job: CommitJob, refusal: RefusedReply): Refused
   if (job.commit.mayBackdate !== true || job.commit.commitAt !== undefined) return refusal;
   const until = validUntil(job, new Set());
   const backdateTo = (until - 1) as Timestamp;
-  return until < TS_MAX && mayWriteAt(job, backdateTo) ? { ...refusal, backdateTo } : refusal;
+  if (until === TS_MAX) return refusal;
+  const { leader, replica, commit } = job;
+  leader.recentReads?.expectMoreOf(commit.txnId, replica.host.env.clock.monotonicMs());
+  return mayWriteAt(job, backdateTo) ? { ...refusal, backdateTo } : refusal;
 }
 
 /** Returns whether the commit is valid at `ts`. `indexedRows` is filled as by `unsettledReads`. */

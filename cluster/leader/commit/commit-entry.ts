@@ -46,7 +46,7 @@ export function proposeCommit(
   };
   const { recentReads } = leader;
   if (recentReads !== undefined) {
-    recentReads.noteWrites(txnId, holder.keys, ts);
+    recentReads.noteWrites(txnId, holder.keys, ts, holder.sinceMs);
     // The reads of a prepare record are recorded with its decision, which has the commit timestamp.
     if (onePhase) recentReads.noteSpans([...commit.reads, ...reads], ts);
     recentReads.noteKeys(job.programReads ?? [], ts);

@@ -11,7 +11,7 @@ import { TABLES_SPAN } from '../../../src/base/kv/keyspace.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { lowerBound } from '../../../src/base/collections/sorted-map.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, maxTimestamp } from '../../../src/base/timestamp.ts';
+import { TS_MAX, addMs, maxTimestamp } from '../../../src/base/timestamp.ts';
 
 /** At this size, the older half of the record is folded into the floor. */
 const RECORD_BYTES_MAX = 512 << 10;
@@ -19,6 +19,12 @@ const READ_OVERHEAD_BYTES = 96;
 /** How long, and for how many transactions at once, a leader holds back closing its range. */
 const HOLD_MS = 2000;
 const HOLDS_MAX = 32;
+/**
+ * A hold arrives only after its scan. So once a commit has needed backdating, its scans are expected to recur for
+ * `RECURS_MS`, and each write to them holds back closing for `EARLY_HOLD_MS`.
+ */
+const RECURS_MS = 5000;
+const EARLY_HOLD_MS = 200;
 
 /** A read of `start` alone if `end` is not above it. */
 interface Read extends Span {
@@ -47,6 +53,8 @@ export class RecentReads {
   #uncovered: Read[] = [];
   #bytes = 0;
   readonly #holds = new Map<TxnId, Hold>();
+  #recurring: Pick<Hold, 'spans' | 'untilMs'> | undefined;
+  #earlyHold = { from: TS_MAX, untilMs: 0 };
 
   constructor(floor: Timestamp, lastLatestRead: number) {
     this.#floor = floor;
@@ -110,6 +118,7 @@ export class RecentReads {
    * open transaction from being backdated.
    */
   tryClose(ts: Timestamp, nowMs: number): boolean {
+    if (nowMs < this.#earlyHold.untilMs && ts >= this.#earlyHold.from) return false;
     this.#dropExpired(nowMs);
     for (const { writtenAt } of this.#holds.values()) if (writtenAt - 1 <= ts) return false;
     this.#floor = maxTimestamp(this.#floor, ts);
@@ -128,17 +137,28 @@ export class RecentReads {
     this.#holds.set(txnId, { spans, readTs, writtenAt, untilMs: nowMs + HOLD_MS });
   }
 
+  /** Expects further transactions to scan what this one has scanned. */
+  expectMoreOf(txnId: TxnId, nowMs: number): void {
+    const { spans = [] } = this.#holds.get(txnId) ?? {};
+    if (spans.length > 0) this.#recurring = { spans, untilMs: nowMs + RECURS_MS };
+  }
+
   release(txnId: TxnId): void {
     this.#holds.delete(txnId);
   }
 
   /** `keys` must be in ascending order. */
-  noteWrites(writer: TxnId, keys: readonly Key[], ts: Timestamp): void {
+  noteWrites(writer: TxnId, keys: readonly Key[], ts: Timestamp, nowMs: number): void {
+    const isWritten = ({ start, end }: Span): boolean =>
+      (keys[lowerBound(keys, start)] ?? end) < end;
     for (const [txnId, hold] of this.#holds) {
-      if (hold.writtenAt <= ts || txnId === writer) continue;
-      const isWritten = ({ start, end }: Span): boolean =>
-        (keys[lowerBound(keys, start)] ?? end) < end;
-      if (hold.spans.some(isWritten)) hold.writtenAt = ts;
+      if (hold.writtenAt > ts && txnId !== writer && hold.spans.some(isWritten))
+        hold.writtenAt = ts;
+    }
+    const recurring = this.#recurring;
+    if (recurring !== undefined && nowMs < recurring.untilMs && recurring.spans.some(isWritten)) {
+      // Older timestamps must stay closable, or constant writes would stop historical reads at followers.
+      this.#earlyHold = { from: addMs(ts, -EARLY_HOLD_MS), untilMs: nowMs + EARLY_HOLD_MS };
     }
   }
 

@@ -2,13 +2,34 @@
 import { describe, expect, it } from 'vitest';
 import { RecentReads } from '../../../../cluster/leader/reads/recent-reads.ts';
 import { seededRandom } from '../../../../src/app/sim/world.ts';
+import type { TxnId } from '../../../../src/base/ids.ts';
 import type { Key } from '../../../../src/base/span.ts';
 import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { TS_MAX, addMs } from '../../../../src/base/timestamp.ts';
 
 const KEYS = 40;
 const at = (ts: number): Timestamp => ts as Timestamp;
 
 describe('the record of reads', () => {
+  it('holds back closing after a write to a span that is scanned, or was when a commit conflicted', () => {
+    const [worker, producer] = ['w', 'p'] as [TxnId, TxnId];
+    const spans = [{ start: '\x10a' as Key, end: '\x10c' as Key }];
+    const ms = (count: number): Timestamp => addMs(at(0), count);
+    const record = new RecentReads(at(0), 0);
+    record.hold(worker, { spans, readTs: ms(1), writtenAt: TS_MAX }, 1);
+    record.noteWrites(producer, ['\x10c' as Key], ms(2), 2);
+    expect(record.tryClose(ms(3), 3)).toBe(true);
+    record.noteWrites(producer, ['\x10b' as Key], ms(4), 4);
+    expect(record.tryClose(ms(5), 5)).toBe(false);
+    record.expectMoreOf(worker, 6);
+    record.release(worker);
+    expect(record.tryClose(ms(7), 7)).toBe(true);
+    record.noteWrites(producer, ['\x10b' as Key], ms(1000), 1000);
+    expect(record.tryClose(ms(1001), 1001)).toBe(false);
+    expect(record.tryClose(ms(500), 1001)).toBe(true);
+    expect(record.tryClose(ms(1300), 1300)).toBe(true);
+  });
+
   it.each([
     { padding: 0, isExact: true },
     { padding: 30_000, isExact: false },
