@@ -9,6 +9,7 @@ async function withClients(work: (owner: Client, other: Client) => Promise<void>
     const owner = await setting.connect(setting.others[0]);
     const other = await setting.connect(setting.leader);
     await owner.run('SET transaction_replay = off; SET read_reservations = off');
+    await owner.run('SET backdate_commits = off');
     await work(owner, other);
   };
   await setting.world.settle(run(), 600_000);

@@ -61,8 +61,11 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
         user: 'quorate',
         database,
         parameters: new Map(),
-        // The scripts' output comes from the local KV, where a plain read never makes another session wait.
-        defaults: new Map([['read_reservations', 'off']]),
+        // The scripts' output comes from the local KV, which has neither reservations nor backdated commits.
+        defaults: new Map([
+          ['read_reservations', 'off'],
+          ['backdate_commits', 'off'],
+        ]),
         processId: ++processId,
         onFatal: () => undefined,
       }),
