@@ -50,13 +50,13 @@ async function inOneRequest({ at, gateway, far }: Pair, text: string): Promise<s
 async function pipelined({ session }: Client, keys: readonly number[]): Promise<string[]> {
   const text = 'UPDATE t SET v = v + 1 WHERE k = $1 RETURNING v';
   await session.parse('', text, []);
-  const { columns } = await session.describeStatement('');
+  await session.describeStatement('');
   const said: string[] = [];
   const sink = new CollectingSink(() => session.format());
   await session.pipeline(
     keys.map((k) => ({ statement: '', parameters: [k] })),
     {
-      begin: () => (sink.useColumns(columns), sink),
+      begin: () => sink,
       end: (error) => {
         said.push(
           error instanceof SqlError ? error.sqlState : must(sink.results.pop()).rows.join(),

@@ -232,7 +232,7 @@ class Runner {
           });
           await session.bind('', name, decoded);
         }
-        sink.useColumns(await session.describePortal(''));
+        await session.describePortal('');
         await session.execute('', Number(max ?? 0), max === undefined, sink);
       }
       if (!command.verb.includes('max=')) await session.sync();

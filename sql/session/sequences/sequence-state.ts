@@ -64,7 +64,7 @@ interface DrawingSession {
   readonly shared: { readonly kv: Pick<KvClient, 'now'> };
   readonly block: { readonly drawOrder: DrawOrder } | undefined;
   /** Gives a replayed statement the values that it drew before. */
-  readonly recorder: { drawOrdered<T>(source: string, fresh: () => T): T };
+  readonly recorder: { drawOrdered<T>(source: string, fresh: () => T): T; noteOrdered(): void };
   allocatorOf(sequence: SequenceDescriptor): SequenceAllocator;
 }
 
@@ -170,6 +170,7 @@ export class SequenceState implements SequenceHooks {
   currval(name: string): bigint {
     const { descriptor } = this.#pool(name, 'Ur').sequence;
     const value = this.#current.get(descriptor.id);
+    this.#ctx.recorder.noteOrdered();
     // Keep the first result. If the expression is evaluated again after a wait, a later `nextval` in it may already
     // have changed the value.
     if (value !== undefined) return firstResult('currval', () => value);
@@ -186,6 +187,7 @@ export class SequenceState implements SequenceHooks {
       const sequence = this.#existing.get(id);
       if (sequence === undefined) throw new EvaluationWait(() => this.#findLast(id));
       this.#requireNames().requirePrivilege(sequence, 'Ur');
+      this.#ctx.recorder.noteOrdered();
       return firstResult('lastval', () => value);
     }
     throw new SqlError(

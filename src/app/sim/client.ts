@@ -4,7 +4,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { PreparedDescription, Session } from '../../../sql/session/session-api.ts';
+import type { Session } from '../../../sql/session/session-api.ts';
 import { INT4 } from '../../../sql/types/sql-type.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { EmbeddedCluster } from './cluster.ts';
@@ -158,7 +158,7 @@ export class SimClient {
       try {
         await session.parse('', text, types);
         await session.bind('', '', parameters);
-        sink.useColumns(await session.describePortal(''));
+        await session.describePortal('');
         await session.execute('', 0, true, sink);
       } catch (error) {
         session.fail();
@@ -237,11 +237,9 @@ export class SimClient {
     const outcomes: ClientOutcome<Result>[] = [];
     const units = parameters.map((each) => ({ statement: name, parameters: each }));
     let sink: CollectingSink | undefined;
-    let columns: PreparedDescription['columns'];
     const answers = {
       begin: (): CollectingSink => {
         sink = new CollectingSink(() => this.#session.format());
-        sink.useColumns(columns);
         return sink;
       },
       end: (error: unknown): boolean => {
@@ -255,7 +253,7 @@ export class SimClient {
       await this.#call(async () => {
         if (!this.#parsed.has(name)) await this.#session.parse(name, text, []);
         this.#parsed.add(name);
-        columns = (await this.#session.describeStatement(name)).columns;
+        await this.#session.describeStatement(name);
       });
       await this.#call(() => this.#session.pipeline(units, answers));
     } catch (error) {

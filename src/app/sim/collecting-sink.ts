@@ -38,11 +38,6 @@ export class CollectingSink implements ResultSink {
     this.#columns = columns;
   }
 
-  /** Sets the result columns in advance, as Describe does before a portal is executed. */
-  useColumns(columns: readonly ResultColumn[] | undefined): void {
-    this.#columns = columns;
-  }
-
   row(values: readonly Datum[]): void {
     const columns = this.#columns ?? [];
     this.#rows.push(

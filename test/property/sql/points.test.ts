@@ -125,7 +125,7 @@ async function prepared(session: Session, sql: string): Promise<unknown> {
   try {
     await session.parse('', sql, []);
     await session.bind('', '', []);
-    sink.useColumns(await session.describePortal(''));
+    await session.describePortal('');
     await session.execute('', 0, true, sink);
     await session.sync();
   } catch (error) {

@@ -34,7 +34,7 @@ it.each([
   sink.results.length = 0;
   await session.parse('', text, []);
   await session.bind('', '', []);
-  sink.useColumns(await session.describePortal(''));
+  await session.describePortal('');
   await session.execute('', 0, true, sink);
   expect(sink.results).toMatchObject([{ tag, rows }]);
   await session.sync();

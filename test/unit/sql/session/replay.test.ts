@@ -41,7 +41,7 @@ async function execute(session: Session, text: string, isLast: boolean): Promise
   const sink = new CollectingSink(() => session.format());
   await session.parse('', text, []);
   await session.bind('', '', []);
-  sink.useColumns(await session.describePortal(''));
+  await session.describePortal('');
   await session.execute('', 0, isLast, sink);
   return sink;
 }

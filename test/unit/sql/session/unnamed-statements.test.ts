@@ -17,7 +17,7 @@ async function unnamed(session: Session, text: string): Promise<string> {
   try {
     await session.parse('', text, []);
     await session.bind('', '', []);
-    sink.useColumns(await session.describePortal(''));
+    await session.describePortal('');
     await session.execute('', 0, true, sink);
     return sink.results.flatMap(({ rows }) => rows.flat()).join(' ');
   } catch (error) {
