@@ -28,11 +28,11 @@ export function tallies(): Workload {
 
     async setUp(client, { random }) {
       await client.query(
-        'CREATE TABLE lots (id integer PRIMARY KEY, tally integer, parcels integer)',
+        'CREATE TABLE tallies (id integer PRIMARY KEY, tally integer, parcels integer)',
       );
       await client.query('CREATE TABLE parcels (id integer PRIMARY KEY, lot integer)');
       await client.query('CREATE TABLE sightings (id integer PRIMARY KEY)');
-      await client.query(`INSERT INTO lots SELECT i, 0, 0 FROM generate_series(0, ${LOTS}) i`);
+      await client.query(`INSERT INTO tallies SELECT i, 0, 0 FROM generate_series(0, ${LOTS}) i`);
       if (random.next() < 0.5) await client.query('CREATE INDEX ON parcels (lot)');
     },
 
@@ -68,11 +68,11 @@ async function count(
 ): Promise<Count[]> {
   const clause = CLAUSES[random.int(0, CLAUSES.length - 1)];
   const outcome = await client.transaction(async () => {
-    await client.query(`SELECT FROM lots WHERE id = ${lot} FOR UPDATE`);
+    await client.query(`SELECT FROM tallies WHERE id = ${lot} FOR UPDATE`);
     const { length } = await client.query(`SELECT id FROM parcels WHERE lot = ${lot} ${clause}`);
     await pause(random.int(0, 80));
     const [[tally] = []] = await client.query(
-      `UPDATE lots SET tally = tally + 1, parcels = ${length} WHERE id = ${lot} RETURNING tally`,
+      `UPDATE tallies SET tally = tally + 1, parcels = ${length} WHERE id = ${lot} RETURNING tally`,
     );
     return { lot, tally: Number(tally), parcels: length };
   });
@@ -86,7 +86,7 @@ async function observe(
   lot: number,
 ): Promise<Count[]> {
   const countParcels = `SELECT count(*) FROM parcels WHERE lot = ${lot}`;
-  const readTally = `SELECT tally FROM lots WHERE id = ${lot}`;
+  const readTally = `SELECT tally FROM tallies WHERE id = ${lot}`;
   if (random.next() < 0.3) {
     const parcels = await client.single(countParcels);
     const tally = await client.single(readTally);
