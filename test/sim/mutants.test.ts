@@ -101,7 +101,7 @@ const ATTACKS: readonly Attack[] = [
     thinkMs: SLOW,
     seed: 1,
   },
-  { rule: 'RANGE-1', workloads: ['pairs'], faults: ['isolate fast clock'], seed: 13 },
+  { rule: 'RANGE-1', workloads: ['pairs'], faults: ['isolate fast clock'], seed: 14 },
   {
     rule: 'RANGE-2',
     workloads: ['bank'],
@@ -129,7 +129,7 @@ const ATTACKS: readonly Attack[] = [
   { rule: 'TXN-3', workloads: ALL, thinkMs: SLOW, seed: 42 },
   { rule: 'TXN-4', workloads: ALL, seed: 1 },
   { rule: 'TXN-5', workloads: ['reversals'], faults: ['slow inbound links', 'shuffle'], seed: 29 },
-  { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 13 },
+  { rule: 'TXN-6', workloads: ['queues'], faults: ['transfer and isolate'], seed: 14 },
   { rule: 'TXN-7', workloads: ALL, thinkMs: SLOW, minutes: 0.08, seed: 6 },
   { rule: 'TXN-8', workloads: ALL, thinkMs: SLOW, minutes: 0.08, seed: 7 },
   { rule: 'TXN-9', workloads: ['stale-reads'], faults: ['isolation'], seed: 5 },
