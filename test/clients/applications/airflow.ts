@@ -52,23 +52,21 @@ async function drive(harness: Harness): Promise<void> {
     await api('POST', place, { dag_run_id: `r${i}`, logical_date: null });
     return `${place}/r${i}`;
   });
+  // The scheduler is at work now, so a run may be queued, running or finished.
+  await harness.measure('clear a run', (i) =>
+    api('POST', `${runs[i % runs.length]}/clear`, { dry_run: false }),
+  );
   await harness.measure('list runs', () => api('GET', 'dags/~/dagRuns?limit=10'));
-  const awaitRuns = async (): Promise<void> => {
-    const countFinished = (): Promise<number> => countOf('dags/~/dagRuns?state=success&limit=1');
-    await harness.waitUntil(
-      'the runs have finished',
-      async () => !isSchedulerRunning() || (await countFinished()) >= runs.length,
-    );
-    if (!isSchedulerRunning()) throw new Error('the scheduler has exited');
-    const tasks = await countOf('dags/~/dagRuns/~/taskInstances?state=success&limit=1');
-    const expected = [runs.length, runs.length * TASKS.length];
-    harness.check(`all ${runs.length} runs finished`, [await countFinished(), tasks], expected);
-  };
-  const clear = (run = ''): Promise<unknown> => api('POST', `${run}/clear`, { dry_run: false });
-  await awaitRuns();
-  await harness.measure('clear a finished run', (i) => clear(runs[i % runs.length]));
-  await harness.measure('clear a run that may be running', (i) => clear(runs[i % runs.length]));
-  await awaitRuns();
+
+  const countFinished = (): Promise<number> => countOf('dags/~/dagRuns?state=success&limit=1');
+  await harness.waitUntil(
+    'the runs have finished',
+    async () => !isSchedulerRunning() || (await countFinished()) >= runs.length,
+  );
+  harness.check('the scheduler is alive', isSchedulerRunning(), true);
+  const tasks = await countOf('dags/~/dagRuns/~/taskInstances?state=success&limit=1');
+  const expected = [runs.length, runs.length * TASKS.length];
+  harness.check(`all ${runs.length} runs finished`, [await countFinished(), tasks], expected);
 }
 
 async function start(harness: Harness): Promise<{ api: Api; isSchedulerRunning: () => boolean }> {
