@@ -159,8 +159,11 @@ export interface Plan {
   /** True if the statement calls `set_config`, so that a stable function may change its result while it runs. */
   readonly changesSettings: boolean;
   readonly columnUses: readonly ColumnUse[];
-  /** True if the statement locks rows with NOWAIT or SKIP LOCKED. */
-  readonly avoidsLockWaits: boolean;
+  /**
+   * Set if the statement locks rows with NOWAIT or SKIP LOCKED. It lists the ids of the tables that only other parts of
+   * the statement read, such as an outer query that joins the locked rows to their children.
+   */
+  readonly tablesBesideClaim: readonly number[] | undefined;
   /**
    * Starts the statement. All row changes are complete when this method returns. Returns undefined if the statement was
    * tried as a latest read but needs a snapshot.

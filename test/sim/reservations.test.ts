@@ -320,6 +320,26 @@ describe('a reservation', () => {
     }
   });
 
+  it.each([
+    ['the claim', 0, 1],
+    ['another reader', 1, 0],
+  ])('of %s protects the rows that are joined to claimed ones', async (_, first, second) => {
+    const shop = await Shop.open();
+    await shop.run(0, 'create table job (k int primary key)', 'insert into job values (1)');
+    const reads = [
+      'select v from (select k from job limit 1 for update skip locked) j left join t using (k)',
+      read(1),
+    ];
+    for (const text of reads) await shop.teach(text, write(1, 0));
+    for (const client of [0, 1]) await shop.run(client, 'begin');
+    expect(await shop.run(first, must(reads[first]))).toBe('SELECT 1 0');
+    const waiting = await shop.start(second, must(reads[second]));
+    expect(waiting.said).toBeUndefined();
+    expect(await shop.run(first, write(1, 1), 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, waiting)).toBe('SELECT 1 1');
+    expect(await shop.run(second, write(1, 2), 'commit')).toBe('COMMIT');
+  });
+
   it('leaves a waiter the full time to find a new leader', async () => {
     const shop = await reserved();
     const { leader, others, cluster } = shop.at;

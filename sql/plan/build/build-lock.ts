@@ -32,12 +32,21 @@ import type { RowEnv } from '../../compile/row-env.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { isIdentical } from '../../types/identity.ts';
 
-export function avoidsLockWaits(rel: Rel): boolean {
-  return relsIn(rel).some((part) => {
+/** See `Plan.tablesBesideClaim`. */
+export function tablesBesideClaim(rel: Rel): readonly number[] | undefined {
+  const parts = relsIn(rel);
+  const claims = parts.filter((part) => {
     return (
       part.kind === 'lock' && part.targets.some((each) => each.isSkipping || each.wait === 'nowait')
     );
   });
+  if (claims.length === 0) return undefined;
+  const ofClaims = new Set(scannedTables(claims.flatMap((claim) => relsIn(claim))));
+  return scannedTables(parts).filter((id) => !ofClaims.has(id));
+}
+
+function scannedTables(parts: readonly Rel[]): number[] {
+  return parts.flatMap((part) => (part.kind === 'scan' ? [part.table.id] : []));
 }
 
 export function isSkipping({ targets }: LockRel): boolean {

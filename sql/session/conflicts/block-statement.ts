@@ -13,9 +13,9 @@ const TEXT_MAX = 1024;
 export interface PlanAwareAdvisor extends ReadAdvisor {
   /**
    * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
-   * remaining reads never wait, and nothing is learned from them.
+   * remaining reads never wait, and nothing is learned from them, except in the tables `keptIds`.
    */
-  exempt(): void;
+  exempt(keptIds?: readonly number[]): void;
   /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */
   noteEffects(): void;
 }

@@ -87,7 +87,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   readonly #previous: StatementAdvisor | undefined;
   #fingerprint: Fingerprint | undefined;
   #id: string | undefined;
-  #isExempt = false;
+  /** Set once the statement is exempt from reservations: the tables in which it still takes them. */
+  #keptIds: readonly number[] | undefined;
   #hasEffects = false;
 
   constructor(
@@ -103,8 +104,12 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     this.#previous = previous;
   }
 
-  exempt(): void {
-    this.#isExempt = true;
+  exempt(keptIds: readonly number[] = []): void {
+    this.#keptIds = keptIds.filter((id) => !this.#isExempt(id));
+  }
+
+  #isExempt(tableId: number): boolean {
+    return this.#keptIds?.includes(tableId) === false;
   }
 
   noteEffects(): void {
@@ -117,7 +122,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   noteStart(tableId: number): Promise<void> | undefined {
-    if (this.#isExempt) return undefined;
+    if (this.#isExempt(tableId)) return undefined;
     const ctx = this.#ctx;
     if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
     if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
@@ -128,7 +133,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   adviceFor(tableId: number): ReservationAdvice | undefined {
-    if (this.#isExempt) return undefined;
+    if (this.#isExempt(tableId)) return undefined;
     const { shared, settings, block } = this.#ctx;
     if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
     // A reservation of a paused client would delay the renewal or the expiry of a lease.
@@ -152,11 +157,11 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   noteWrite(tableId: number): void {
-    if (!this.#isExempt) this.#learn(tableId, 'write');
+    if (!this.#isExempt(tableId)) this.#learn(tableId, 'write');
   }
 
   noteConflict(tableId: number, role: ConflictRole): void {
-    if (this.#isExempt) return;
+    if (this.#isExempt(tableId)) return;
     // Evidence of `order` makes other roles reserve the whole table too.
     if (role !== 'order' || this.#accessTo(tableId) === 'all') this.#learn(tableId, role);
     this.#ctx.shared.learnedReads.noteContention(tableId);
