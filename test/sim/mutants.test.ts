@@ -65,7 +65,7 @@ const ATTACKS: readonly Attack[] = [
     minutes: 0.3,
     seed: 11,
   },
-  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 42 },
+  { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 49 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },
   {
     rule: 'CLOCK-5',
@@ -163,7 +163,7 @@ const ATTACKS: readonly Attack[] = [
     seed: 2,
   },
   { rule: 'TXN-20 old row', ...PREDICATES, seed: 3 },
-  { rule: 'TXN-20 in flight', ...PREDICATES, seed: 42 },
+  { rule: 'TXN-20 in flight', ...PREDICATES, seed: 45 },
   { rule: 'TXN-20 used column', ...PREDICATES, seed: 6 },
   { rule: 'TXN-21', ...PREDICATES, seed: 7 },
   { rule: 'TXN-21 nextval', ...PREDICATES, seed: 5 },
