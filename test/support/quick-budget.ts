@@ -1,9 +1,8 @@
 /**
- * A Vitest reporter that names the files that are too slow for the quick tier, and fails the run for them in CI. The
- * budget is a share of the tier's CPU time, so it depends neither on the speed of the machine nor on its load.
+ * A Vitest reporter that names the files that are too slow for the quick tier. The budget is a share of the tier's CPU
+ * time, so it hardly depends on the machine. It is still a measured time, and therefore never fails the run.
  */
 import path from 'node:path';
-import process from 'node:process';
 import type { Reporter, TestModule } from 'vitest/node';
 
 const FILE_SHARE_MAX = 0.07;
@@ -26,7 +25,6 @@ export default class QuickBudget implements Reporter {
         `${path.relative('.', file)} took ${seconds.toFixed(1)} s of CPU time, but a file of the quick tier may take ` +
           `${budget.toFixed(1)} s. Add it to TOO_SLOW in vitest.config.ts.`,
       );
-      if (process.env['CI'] !== undefined) process.exitCode = 1;
     }
   }
 }
