@@ -58,6 +58,8 @@ export interface Execution extends ExecPorts {
    * `isOneOfMany` is set.
    */
   readonly isInBlock: boolean;
+  /** True if the client has asked for SERIALIZABLE. `SKIP LOCKED` then makes no exception for queue claims (TXN-23). */
+  readonly hasStrictClaims?: boolean;
   /**
    * True for one of many INSERTs run by a routine or a bulk load. As in a multi-row INSERT, the inserted rows are not
    * locked.

@@ -88,6 +88,14 @@ describe.each(Object.entries(LAYOUTS))('SKIP LOCKED on a table %s', (_, layout) 
     expect(await skew(claim(3), add(5), finish(10))).toBe('COMMIT');
   });
 
+  it('makes no such exception if the client asks for SERIALIZABLE', async () => {
+    await fill(10);
+    await run(ann, 'SET default_transaction_isolation = serializable');
+    const end = await skew(claim(3), add(5), finish(10));
+    await run(ann, 'RESET default_transaction_isolation');
+    expect(end).toBe('40001');
+  });
+
   it('ends that exemption if the transaction writes another row of the table', async () => {
     await fill(10);
     expect(await skew(claim(3), add(20), add(40))).toBe('40001');

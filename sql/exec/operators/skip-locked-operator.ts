@@ -54,8 +54,8 @@ export interface SkipOptions {
   readonly limit: () => number;
   /** Receives the reads of the scans whose rows may be skipped. */
   readonly reads: CandidateReads;
-  /** Whether the locks exclude each other, as those of a queue claim do. */
-  readonly isExclusive: boolean;
+  /** Whether the scan is a queue claim if it has a limit and finds a row. */
+  readonly mayBeClaim: boolean;
   /** Whether the filters of the scans exclude the rows after the limit. */
   readonly hasCutoff: boolean;
   readonly contention: Contention;
@@ -102,9 +102,9 @@ export class SkipLockedOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    const { reads, isExclusive, hasCutoff, limit } = this.#options;
+    const { reads, mayBeClaim, hasCutoff, limit } = this.#options;
     let left = this.#left ?? (yield* evaluating(limit));
-    if (this.#left === undefined) reads.isClaim = isExclusive && left < Infinity;
+    if (this.#left === undefined) reads.isClaim = mayBeClaim && left < Infinity;
     this.#left = left;
     while (left > 0) {
       if (this.#at >= this.#batch.length) {

@@ -165,7 +165,7 @@ function openSkipping(
     return new SkipLockedOperator(candidates, targets, {
       txn: txnOf(frame),
       reads,
-      isExclusive,
+      mayBeClaim: isExclusive && frame.execution.hasStrictClaims !== true,
       hasCutoff,
       contention,
       keySlots,

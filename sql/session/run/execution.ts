@@ -50,6 +50,7 @@ export function executionOf(
     present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),
     lock: lockOptions(ctx),
     isInBlock: ctx.block?.isExplicit === true && !isOneOfMany,
+    hasStrictClaims: ctx.settings.chosenIsolation === 'serializable',
     isOneOfMany,
     related: ctx.related,
   };
