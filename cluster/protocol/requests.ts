@@ -36,6 +36,8 @@ export interface Reservation {
   readonly mode: ReservationMode | 'active';
   readonly timeoutMs: number;
   readonly isWholeTable: boolean;
+  /** Grants the reservation at once. Older releases ignore this, and wait for a bounded time. */
+  readonly isNoWait: boolean;
   /**
    * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
    */

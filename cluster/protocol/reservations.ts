@@ -9,6 +9,7 @@ const MODES: readonly Reservation['mode'][] = ['shared', 'exclusive', 'active'];
 const WHOLE_TABLE = 1;
 const HAS_SNAPSHOT = 2;
 const RESTRICTED = 4;
+const NO_WAIT = 8;
 
 /** A read waits for this many times `reservation_timeout` behind one holder that makes progress. */
 const WAIT_FACTOR = 10;
@@ -31,6 +32,7 @@ export function writeReservation(out: ByteWriter, reservation: Reservation): voi
   out.varint(reservation.timeoutMs);
   out.u8(
     (reservation.isWholeTable ? WHOLE_TABLE : 0) |
+      (reservation.isNoWait ? NO_WAIT : 0) |
       (reservation.hasSnapshot ? HAS_SNAPSHOT : 0) |
       (reservation.filter?.isRestricted === true ? RESTRICTED : 0),
   );
@@ -50,6 +52,7 @@ export function readReservation(reader: ByteReader): Reservation | undefined {
     mode,
     timeoutMs,
     isWholeTable: (flags & WHOLE_TABLE) !== 0,
+    isNoWait: (flags & NO_WAIT) !== 0,
     hasSnapshot: (flags & HAS_SNAPSHOT) !== 0,
     filter:
       reader.remaining === 0

@@ -37,7 +37,7 @@ import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import { tablesBesideClaim } from './build/build-lock.ts';
+import { noWaitLockingOf } from './build/build-lock.ts';
 import type { ChangeNode } from './changes/change-plan.ts';
 import type { ScanNode } from './build/build-scan.ts';
 import { buildChange, returnedRows, scansIn, tableOf } from './changes/change-plan.ts';
@@ -214,7 +214,7 @@ function* planQuery(
     asksForNames: needsNames,
     changesSettings,
     columnUses: columnUsesOf(rel, ids, node.point !== undefined && subplans === 0),
-    tablesBesideClaim: tablesBesideClaim(rel),
+    noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
     countParameters: scans.some(({ path }) => path.rows > MANY_ROWS)
       ? builder.found.countParameters
@@ -456,7 +456,7 @@ function* planChange(
     asksForNames: needsNames,
     changesSettings,
     columnUses: columnUsesOf(rel, [], node.point !== undefined && change.kind !== 'insert'),
-    tablesBesideClaim: tablesBesideClaim(rel),
+    noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],
     bufferRow:

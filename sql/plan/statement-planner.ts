@@ -27,6 +27,7 @@ import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { PlannedStatement } from '../parser/planned-statement.ts';
+import type { NoWaitLocking } from './build/build-lock.ts';
 import type { ColumnUse } from './column-uses.ts';
 
 export interface PlanRequest {
@@ -159,11 +160,8 @@ export interface Plan {
   /** True if the statement calls `set_config`, so that a stable function may change its result while it runs. */
   readonly changesSettings: boolean;
   readonly columnUses: readonly ColumnUse[];
-  /**
-   * Set if the statement locks rows with NOWAIT or SKIP LOCKED. It lists the ids of the tables that only other parts of
-   * the statement read, such as an outer query that joins the locked rows to their children.
-   */
-  readonly tablesBesideClaim: readonly number[] | undefined;
+  /** Set if the statement locks rows with NOWAIT or SKIP LOCKED. */
+  readonly noWaitLocking: NoWaitLocking | undefined;
   /**
    * Starts the statement. All row changes are complete when this method returns. Returns undefined if the statement was
    * tried as a latest read but needs a snapshot.

@@ -263,11 +263,11 @@ export class TxnReservations {
   #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
     const { txnId, live } = this.#txn;
     live();
-    const { mode, timeoutMs, isWholeTable } = advice;
+    const { mode, timeoutMs, isWholeTable, isNoWait } = advice;
     this.#timeoutMs = timeoutMs;
     this.#requestCount++;
     this.#ranges.set(range.rangeId, this.#services.env.clock.monotonicMs());
-    return { txnId, mode, timeoutMs, isWholeTable, hasSnapshot, filter };
+    return { txnId, mode, timeoutMs, isWholeTable, isNoWait, hasSnapshot, filter };
   }
 
   #keep({ read, advice, filter }: Wanted, next: NextRead, reply: ReadReply): void {
@@ -326,6 +326,7 @@ export class TxnReservations {
       mode: 'active',
       timeoutMs: this.#timeoutMs,
       isWholeTable: false,
+      isNoWait: false,
       hasSnapshot: true,
       filter: undefined,
     };

@@ -44,7 +44,7 @@ export async function reserveAndRead(
   const spans = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
   if (!spans.every((span) => spanCovers(replica.state.descriptor, span))) return moved(replica);
   const { span, keys, filter } = keysOf(replica, request, reservation);
-  const waitMaxMs = readWaitMaxMs(timeoutMs);
+  const waitMaxMs = reservation.isNoWait ? 0 : readWaitMaxMs(timeoutMs);
   const idleMaxMs = timeoutMs;
   const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
   const { clock } = replica.host.env;

@@ -101,7 +101,7 @@ export class ReservationTable {
       passed: [],
     };
     for (const held of this.#granted) if (mayConflict(claim, held)) waiter.rivals.add(held);
-    if (!this.#isBlocked(waiter, sinceMs)) {
+    if (claim.waitMaxMs === 0 || !this.#isBlocked(waiter, sinceMs)) {
       if (claim.mode !== 'write') this.#grant(claim, sinceMs);
       return undefined;
     }

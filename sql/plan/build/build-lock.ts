@@ -32,17 +32,31 @@ import type { RowEnv } from '../../compile/row-env.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { isIdentical } from '../../types/identity.ts';
 
-/** See `Plan.tablesBesideClaim`. */
-export function tablesBesideClaim(rel: Rel): readonly number[] | undefined {
+/** How a statement locks rows without waiting for them. */
+export interface NoWaitLocking {
+  /** True if it has SKIP LOCKED, and false if it has only NOWAIT. */
+  readonly isSkipping: boolean;
+  /**
+   * The ids of the tables that only other parts of the statement read, such as an outer query that joins the locked
+   * rows to their children.
+   */
+  readonly otherTableIds: readonly number[];
+}
+
+/** Returns undefined if the statement has neither NOWAIT nor SKIP LOCKED. */
+export function noWaitLockingOf(rel: Rel): NoWaitLocking | undefined {
   const parts = relsIn(rel);
-  const claims = parts.filter((part) => {
+  const locks = parts.filter((part): part is LockRel => {
     return (
       part.kind === 'lock' && part.targets.some((each) => each.isSkipping || each.wait === 'nowait')
     );
   });
-  if (claims.length === 0) return undefined;
-  const ofClaims = new Set(scannedTables(claims.flatMap((claim) => relsIn(claim))));
-  return scannedTables(parts).filter((id) => !ofClaims.has(id));
+  if (locks.length === 0) return undefined;
+  const belowLocks = new Set(scannedTables(locks.flatMap((lock) => relsIn(lock))));
+  return {
+    isSkipping: locks.some(isSkipping),
+    otherTableIds: scannedTables(parts).filter((id) => !belowLocks.has(id)),
+  };
 }
 
 function scannedTables(parts: readonly Rel[]): number[] {

@@ -3,6 +3,7 @@
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
 import type { TxnStatement } from '../../../src/base/kv/kv-client.ts';
+import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 import type { ReadAdvisor } from '../../../src/base/kv/read-advisor.ts';
 
@@ -13,9 +14,10 @@ const TEXT_MAX = 1024;
 export interface PlanAwareAdvisor extends ReadAdvisor {
   /**
    * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
-   * remaining reads never wait, and nothing is learned from them, except in the tables `keptIds`.
+   * remaining reads never wait, except in the other tables of `locking`. With NOWAIT they still learn from conflicts,
+   * and make writers wait. Without `locking`, no read takes a reservation.
    */
-  exempt(keptIds?: readonly number[]): void;
+  exempt(locking?: NoWaitLocking): void;
   /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */
   noteEffects(): void;
 }

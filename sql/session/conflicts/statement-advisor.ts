@@ -15,6 +15,7 @@ import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RowAccess } from '../../catalog/roles/row-access.ts';
 import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';
 import { isScriptMember } from '../../ddl/extension-members.ts';
+import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
@@ -87,8 +88,10 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   readonly #previous: StatementAdvisor | undefined;
   #fingerprint: Fingerprint | undefined;
   #id: string | undefined;
-  /** Set once the statement is exempt from reservations: the tables in which it still takes them. */
-  #keptIds: readonly number[] | undefined;
+  /** The tables in which reads may wait for reservations. Undefined stands for all. */
+  #waitingIds: readonly number[] | undefined;
+  /** Whether the reads that must not wait may take reservations. */
+  #reservesWithoutWait = true;
   #hasEffects = false;
 
   constructor(
@@ -104,12 +107,18 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     this.#previous = previous;
   }
 
-  exempt(keptIds: readonly number[] = []): void {
-    this.#keptIds = keptIds.filter((id) => !this.#isExempt(id));
+  exempt(locking?: NoWaitLocking): void {
+    this.#waitingIds = locking?.otherTableIds.filter((id) => this.#mayWait(id)) ?? [];
+    // Workers with SKIP LOCKED scan the same rows at once, so their commits would wait for each other.
+    if (locking?.isSkipping !== false) this.#reservesWithoutWait = false;
   }
 
-  #isExempt(tableId: number): boolean {
-    return this.#keptIds?.includes(tableId) === false;
+  #mayWait(tableId: number): boolean {
+    return this.#waitingIds?.includes(tableId) !== false;
+  }
+
+  #mayReserve(tableId: number): boolean {
+    return this.#reservesWithoutWait || this.#mayWait(tableId);
   }
 
   noteEffects(): void {
@@ -122,7 +131,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   noteStart(tableId: number): Promise<void> | undefined {
-    if (this.#isExempt(tableId)) return undefined;
+    if (!this.#mayWait(tableId)) return undefined;
     const ctx = this.#ctx;
     if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
     if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
@@ -133,12 +142,13 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   adviceFor(tableId: number): ReservationAdvice | undefined {
-    if (this.#isExempt(tableId)) return undefined;
+    if (!this.#mayReserve(tableId)) return undefined;
     const { shared, settings, block } = this.#ctx;
     if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
     // A reservation of a paused client would delay the renewal or the expiry of a lease.
     if (isScriptMember(shared.catalogCache.byId(tableId))) return undefined;
-    const { isLocking } = this.#ownFingerprint();
+    const isNoWait = !this.#mayWait(tableId);
+    const isLocking = isNoWait || this.#ownFingerprint().isLocking;
     const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId, isLocking);
     if (mode === undefined) return undefined;
     const access = this.#accessTo(tableId);
@@ -146,7 +156,13 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     const policyRole = access === 'policy' ? this.#ctx.clientPrivileges?.oid : undefined;
     const isWholeTable = mode === 'table' && access === 'all';
     const timeoutMs = settings.config.reservationTimeoutMs;
-    return { mode: mode === 'table' ? 'exclusive' : mode, isWholeTable, timeoutMs, policyRole };
+    return {
+      mode: mode === 'table' ? 'exclusive' : mode,
+      isWholeTable,
+      isNoWait,
+      timeoutMs,
+      policyRole,
+    };
   }
 
   /** The client's own access counts, even if a view or a SECURITY DEFINER function reads the table for it. */
@@ -157,11 +173,11 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   noteWrite(tableId: number): void {
-    if (!this.#isExempt(tableId)) this.#learn(tableId, 'write');
+    if (this.#mayWait(tableId)) this.#learn(tableId, 'write');
   }
 
   noteConflict(tableId: number, role: ConflictRole): void {
-    if (this.#isExempt(tableId)) return;
+    if (!this.#mayReserve(tableId)) return;
     // Evidence of `order` makes other roles reserve the whole table too.
     if (role !== 'order' || this.#accessTo(tableId) === 'all') this.#learn(tableId, role);
     this.#ctx.shared.learnedReads.noteContention(tableId);

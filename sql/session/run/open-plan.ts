@@ -37,7 +37,7 @@ export function openPlan(
   plan: Plan,
   opening: Opening,
 ): Steps<RowStream | undefined> {
-  if (plan.tablesBesideClaim !== undefined) ctx.statement?.advisor?.exempt(plan.tablesBesideClaim);
+  if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
   if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
   ctx.block?.drawOrder.noteUses(plan.columnUses);
   const opened = open(ctx, plan, opening);

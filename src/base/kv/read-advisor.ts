@@ -11,6 +11,8 @@ export interface ReservationAdvice {
   readonly mode: ReservationMode;
   /** Reserves the whole table instead of the keys that are read. */
   readonly isWholeTable: boolean;
+  /** Takes the reservation at once, in spite of other holders. */
+  readonly isNoWait: boolean;
   /** How long the holder of a reservation may be idle while other transactions wait for it. */
   readonly timeoutMs: number;
   /** Set if row security hides rows from the client's role. Only a read that applies that role's policy may reserve. */
