@@ -52,21 +52,26 @@ async function drive(harness: Harness): Promise<void> {
     await api('POST', place, { dag_run_id: `r${i}`, logical_date: null });
     return `${place}/r${i}`;
   });
-  // The scheduler is at work now, so a run may be queued, running or finished.
-  await harness.measure('clear a run', (i) =>
-    api('POST', `${runs[i % runs.length]}/clear`, { dry_run: false }),
-  );
   await harness.measure('list runs', () => api('GET', 'dags/~/dagRuns?limit=10'));
+  const awaitRuns = async (): Promise<void> => {
+    const countFinished = (): Promise<number> => countOf('dags/~/dagRuns?state=success&limit=1');
+    await harness.waitUntil(
+      'the runs have finished',
+      async () => !isSchedulerRunning() || (await countFinished()) >= runs.length,
+    );
+    if (!isSchedulerRunning()) throw new Error('the scheduler has exited');
+    const tasks = await countOf('dags/~/dagRuns/~/taskInstances?state=success&limit=1');
+    const expected = [runs.length, runs.length * TASKS.length];
+    harness.check(`all ${runs.length} runs finished`, [await countFinished(), tasks], expected);
+  };
+  await awaitRuns();
 
-  const countFinished = (): Promise<number> => countOf('dags/~/dagRuns?state=success&limit=1');
-  await harness.waitUntil(
-    'the runs have finished',
-    async () => !isSchedulerRunning() || (await countFinished()) >= runs.length,
-  );
-  harness.check('the scheduler is alive', isSchedulerRunning(), true);
-  const tasks = await countOf('dags/~/dagRuns/~/taskInstances?state=success&limit=1');
-  const expected = [runs.length, runs.length * TASKS.length];
-  harness.check(`all ${runs.length} runs finished`, [await countFinished(), tasks], expected);
+  // Clearing a running run conflicts with the scheduler, until the nodes have learned which of its reads must wait.
+  const clear = (i: number): Promise<unknown> =>
+    api('POST', `${runs[i % runs.length]}/clear`, { dry_run: false });
+  await harness.measure('clear a finished run', clear);
+  await harness.measure('clear a run that may be running', clear);
+  await awaitRuns();
 }
 
 async function start(harness: Harness): Promise<{ api: Api; isSchedulerRunning: () => boolean }> {
