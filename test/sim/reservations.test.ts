@@ -340,25 +340,31 @@ describe('a reservation', () => {
     expect(await shop.run(second, write(1, 2), 'commit')).toBe('COMMIT');
   });
 
-  it('is taken by a NOWAIT scan that has had a conflict, which still does not wait', async () => {
-    const shop = await Shop.open();
-    const dequeue = 'select k from t where v = 0 and k > 8 for update nowait';
-    await shop.run(0, 'begin', dequeue, write(9, 1));
-    // The poll sees the job as waiting after the new one has arrived, so the dequeue fits nowhere in the order.
-    await shop.run(1, 'insert into t values (10, 0)', read(9));
-    expect(await shop.run(0, 'commit')).toBe('40001');
-    await shop.at.world.run(50);
+  it.each([
+    ['nowait', '55P03'],
+    ['skip locked', 'SELECT 0'],
+  ])(
+    'is taken without a wait by a scan with %s that has had a conflict',
+    async (option, ofLocked) => {
+      const shop = await Shop.open();
+      const dequeue = `select k from t where v = 0 and k > 8 for update ${option}`;
+      await shop.run(0, 'begin', dequeue, write(9, 1));
+      // The poll sees the job as waiting after the new one has arrived, so the dequeue fits nowhere in the order.
+      await shop.run(1, 'insert into t values (10, 0)', read(9));
+      expect(await shop.run(0, 'commit')).toBe('40001');
+      await shop.at.world.run(50);
 
-    await shop.run(0, 'begin', dequeue, write(9, 1));
-    await shop.run(2, 'begin');
-    expect((await shop.start(2, dequeue)).said).toBe('55P03');
-    await shop.run(2, 'rollback');
-    const enqueue = await shop.start(1, 'insert into t values (11, 0)');
-    expect(enqueue.said).toBeUndefined();
-    expect(await shop.run(2, read(9))).toBe('SELECT 1 0');
-    expect(await shop.run(0, 'commit')).toBe('COMMIT');
-    expect(await shop.after(100, enqueue)).toBe('INSERT 0 1');
-  });
+      await shop.run(0, 'begin', dequeue, write(9, 1));
+      await shop.run(2, 'begin');
+      expect((await shop.start(2, dequeue)).said).toBe(ofLocked);
+      await shop.run(2, 'rollback');
+      const enqueue = await shop.start(1, 'insert into t values (11, 0)');
+      expect(enqueue.said).toBeUndefined();
+      expect(await shop.run(2, read(9))).toBe('SELECT 1 0');
+      expect(await shop.run(0, 'commit')).toBe('COMMIT');
+      expect(await shop.after(100, enqueue)).toBe('INSERT 0 1');
+    },
+  );
 
   it('leaves a waiter the full time to find a new leader', async () => {
     const shop = await reserved();

@@ -34,8 +34,8 @@ import { isIdentical } from '../../types/identity.ts';
 
 /** How a statement locks rows without waiting for them. */
 export interface NoWaitLocking {
-  /** True if it has SKIP LOCKED, and false if it has only NOWAIT. */
-  readonly isSkipping: boolean;
+  /** True if it has SKIP LOCKED and a LIMIT, so that concurrent workers each take some of the matching rows. */
+  readonly sharesRows: boolean;
   /**
    * The ids of the tables that only other parts of the statement read, such as an outer query that joins the locked
    * rows to their children.
@@ -54,7 +54,7 @@ export function noWaitLockingOf(rel: Rel): NoWaitLocking | undefined {
   if (locks.length === 0) return undefined;
   const belowLocks = new Set(scannedTables(locks.flatMap((lock) => relsIn(lock))));
   return {
-    isSkipping: locks.some(isSkipping),
+    sharesRows: locks.some(isSkipping) && parts.some(({ kind }) => kind === 'limit'),
     otherTableIds: scannedTables(parts).filter((id) => !belowLocks.has(id)),
   };
 }

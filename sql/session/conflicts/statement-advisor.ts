@@ -109,8 +109,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
 
   exempt(locking?: NoWaitLocking): void {
     this.#waitingIds = locking?.otherTableIds.filter((id) => this.#mayWait(id)) ?? [];
-    // Workers with SKIP LOCKED scan the same rows at once, so their commits would wait for each other.
-    if (locking?.isSkipping !== false) this.#reservesWithoutWait = false;
+    // If workers that share the rows of a scan all reserved them, their commits would wait for each other.
+    if (locking?.sharesRows !== false) this.#reservesWithoutWait = false;
   }
 
   #mayWait(tableId: number): boolean {
