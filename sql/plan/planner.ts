@@ -80,6 +80,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isTableOfView } from '../catalog/tables/triggered-views.ts';
 import { checksNewRows } from '../exec/constraints/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
+import { checkSchemaOfRejection } from './changes/rejected-rows.ts';
 import { MANY_ROWS } from './row-goal.ts';
 import { StoredCalls } from './stored-calls.ts';
 import { checkStoredCalls } from './changes/write-calls.ts';
@@ -466,7 +467,7 @@ function* planChange(
     rowWrite: isPlain && !changesSettings && isAlone ? node.point : undefined,
     open: (execution) =>
       checkingViews(ctx, execution, () =>
-        openChange(node, change.kind, execution, changes ? shared.values() : undefined),
+        openChange(node, change, execution, changes ? shared.values() : undefined),
       ),
     explain: (how) => explained(root, how),
     outline: new PlanOutline(root),
@@ -501,13 +502,13 @@ function fenceProbeOf({
 
 function* openChange(
   node: ChangeNode,
-  kind: Change['kind'],
+  change: Change,
   execution: Execution,
   shared: Iterable<SharedPlan> | undefined,
 ): Steps<Running | undefined> {
   if (execution.txn === undefined) return undefined;
   const frame = rootFrame(execution);
-  const word = commandTagPrefix(kind);
+  const word = commandTagPrefix(change.kind);
   try {
     const run = (): Steps<Changed> => node.run(frame);
     const changed = yield* shared === undefined ? run() : runWithModifyingCtes(shared, frame, run);
@@ -515,6 +516,10 @@ function* openChange(
     const isReturning = changed.rows !== undefined;
     const tag = (fetched: number): string => `${word} ${isReturning ? fetched : changed.count}`;
     return { rows: returnedRows(changed), tag, changed: changed.count };
+  } catch (error) {
+    if (change.kind === 'insert')
+      yield* checkSchemaOfRejection(error, fenceProbeOf(change.table).fence, execution);
+    throw error;
   } finally {
     closeCachedRows(frame);
   }

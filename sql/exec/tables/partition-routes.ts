@@ -88,7 +88,7 @@ export function decodeInParentLayout({ table, tree }: NamedTable, stored: KvRow)
  * Returns a key of the table that no row can have. Reading it with the table's schema fence only checks that the fence
  * is current.
  */
-export function noRowKey({ id }: TableDescriptor): Key {
+export function noRowKey({ id }: Pick<TableDescriptor, 'id'>): Key {
   return (indexPrefix(id, 1) + ROW_END) as Key;
 }
 

@@ -14,6 +14,7 @@ import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';
+import { checkSchemaOfRejection } from '../../plan/changes/rejected-rows.ts';
 import type { Execution } from '../../plan/execution.ts';
 import type { NewRow, Plan, PlannedInsert, PlannedProgram } from '../../plan/statement-planner.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -138,27 +139,36 @@ export class PointRunner {
     const { kv, leaderRuns } = ctx.shared;
     const { parameters } = call;
     const evalContext = this.evalContext();
-    let row: NewRow | undefined;
-    ctx.sequences.begin(sequenceNames(ctx));
     try {
-      row = yield* planned.prepare(executionOf(ctx, { parameters, evalContext }));
-    } finally {
-      if (ctx.sequences.isInUse) yield* ctx.sequences.end();
+      let row: NewRow | undefined;
+      ctx.sequences.begin(sequenceNames(ctx));
+      try {
+        row = yield* planned.prepare(executionOf(ctx, { parameters, evalContext }));
+      } finally {
+        if (ctx.sequences.isInUse) yield* ctx.sequences.end();
+      }
+      if (row === undefined) return false;
+      if (ctx.block !== undefined) return yield* wait(this.#runInBlock(call, row, sink));
+      if (call.route !== 'row at its leader') leaderRuns.noteSkipped(planned);
+      else {
+        const executionIn = (txn: KvTxn): Execution =>
+          executionOf(ctx, { parameters, evalContext }, txn);
+        const write = yield* wait(checkedInsertOf(planned.table, row, executionIn));
+        const isDone =
+          write !== undefined && (yield* wait(kv.runAtLeader(write.program, ctx.signal)));
+        if (row.mayBeValid) leaderRuns.note(planned, isDone);
+        if (isDone) ctx.noteCommit(write.program.commitTs);
+        if (isDone) return yield* wait(this.#changed('row at its leader', call, write.row, sink));
+      }
+      return yield* wait(this.#runAsTransaction(call, row, sink));
+    } catch (error) {
+      yield* checkSchemaOfRejection(
+        error,
+        planned.table,
+        executionOf(ctx, { parameters, evalContext }),
+      );
+      throw error;
     }
-    if (row === undefined) return false;
-    if (ctx.block !== undefined) return yield* wait(this.#runInBlock(call, row, sink));
-    if (call.route !== 'row at its leader') leaderRuns.noteSkipped(planned);
-    else {
-      const executionIn = (txn: KvTxn): Execution =>
-        executionOf(ctx, { parameters, evalContext }, txn);
-      const write = yield* wait(checkedInsertOf(planned.table, row, executionIn));
-      const isDone =
-        write !== undefined && (yield* wait(kv.runAtLeader(write.program, ctx.signal)));
-      if (row.mayBeValid) leaderRuns.note(planned, isDone);
-      if (isDone) ctx.noteCommit(write.program.commitTs);
-      if (isDone) return yield* wait(this.#changed('row at its leader', call, write.row, sink));
-    }
-    return yield* wait(this.#runAsTransaction(call, row, sink));
   }
 
   /** Runs the write as a single request to the row's leader. Falls back to a transaction if the leader refuses. */
