@@ -41,7 +41,12 @@ import type {
 } from '../../src/base/kv/kv-client.ts';
 import { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import { KvError, SchemaMismatch, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
+import {
+  KvError,
+  SchemaMismatch,
+  isStaleSnapshot,
+  ReadConflict,
+} from '../../src/base/kv/kv-errors.ts';
 import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
 import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
@@ -79,7 +84,6 @@ import { meterOf } from '../../src/base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
 import type { LockingTxn } from './locks/txn-locks.ts';
-import type { ReadConflict } from '../../src/base/kv/kv-errors.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -213,6 +217,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     table: TableFence | undefined,
     writes: WriteBuffer,
   ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    this.#checkOwnWrites(table);
     const values = writes.overlay(keys, (missing) => {
       if (table !== undefined) this.reads.addTable(table.tableId);
       this.reads.addPoints(missing, undefined);
@@ -293,6 +298,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     options: ScanOptions = {},
     writes: () => WriteBuffer,
   ): KvCursor {
+    this.#checkOwnWrites(table);
     if (table !== undefined) this.reads.addTable(table.tableId);
     const reader = this.#readerOf(table, options.filter);
     return new TxnCursor(
@@ -323,6 +329,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     table: TableFence | undefined,
     filter: ReadFilter | undefined,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    this.#checkOwnWrites(table);
     if (table !== undefined) this.reads.addTable(table.tableId);
     const reader = this.#readerOf(table, filter);
     const reserving =
@@ -419,6 +426,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
+    this.#checkOwnWrites(table);
     if (this.#options.skipsRowLocks === true) {
       const wanted = [...keys, ...(options.alsoRead ?? [])];
       return thenMaybe(this.getMany(wanted, table), (values) =>
@@ -442,6 +450,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     table: TableFence | undefined,
     options: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult> {
+    this.#checkOwnWrites(table);
     if (this.#deferred.needsFlush('any')) {
       return thenMaybe(this.#flush('any'), () => this.lockSkipLocked(keys, table, options));
     }
@@ -609,6 +618,15 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.writes.takeSeq();
     if (this.fences.notePlanned(table, seq)) this.reads.addTable(table.tableId);
     return true;
+  }
+
+  /**
+   * A request would miss the transaction's own writes if they belong to another schema version, because a TRUNCATE or a
+   * rewrite gives the table new keys. A replay plans them again.
+   */
+  #checkOwnWrites(table: TableFence | undefined): void {
+    if (table !== undefined && this.fences.wroteOtherVersion(table))
+      throw new ReadConflict(undefined, undefined, undefined, [table.tableId]);
   }
 
   #flush(table: TableFence | 'any' | undefined): MaybePromise<void> {

@@ -58,6 +58,15 @@ export class TxnFences {
     return true;
   }
 
+  /** Returns whether the transaction has written the table under another version, which it has not set itself. */
+  wroteOtherVersion(table: TableFence): boolean {
+    for (const { tableId, version } of this.#planned) {
+      if (tableId === table.tableId && version !== table.version)
+        return this.fencesToCheck(table).length > 0;
+    }
+    return false;
+  }
+
   /**
    * Returns the planned schema versions that the commit must verify. Tables that the transaction has altered itself are
    * exempt.
