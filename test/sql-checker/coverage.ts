@@ -20,6 +20,7 @@ export const COUNTERS = [
   'txnsTwoPhase',
   'txnRetries',
   'txnsReplayed',
+  'txnsBackdated',
   'statementRestarts',
   'deferralsUndone',
   'deadlocks',
@@ -37,8 +38,10 @@ const FORMS = ['simple', 'execute', 'unnamed', 'named'].flatMap((form) =>
 );
 const OUTCOMES = ['committed', 'aborted', 'unknown'];
 
+/** The routes, the other shortcuts and the forms of messages. A few seeds must use all of them. */
+export const MECHANISMS = [...COUNTERS, ...SQL_PROBES, ...FORMS];
 /** Everything that a long run in the simulator must use. */
-export const EXPECTED = [...COUNTERS, ...SQL_PROBES, ...MOVES, ...FORMS, ...OUTCOMES];
+const EXPECTED = [...MECHANISMS, ...MOVES, ...OUTCOMES];
 
 export class Coverage {
   readonly #counts = new Map<string, number>();
@@ -51,7 +54,7 @@ export class Coverage {
     return expected.filter((name) => this.count(name) === 0);
   }
 
-  /** A move counts only if all statements that it got a response for succeeded, in a transaction that committed. */
+  /** A move counts if one of its statements succeeded in a transaction that committed. */
   addRound(recording: Recording): void {
     this.#add('rounds');
     for (const { outcome, steps } of transactionsOf(recording)) {

@@ -55,7 +55,15 @@ export function* drawRounds(random: Random, conditions: Conditions): Generator<R
       moves: Array.from({ length: dice.int(2, 7) }, () => dice.pick(...all)),
       forms: [dice.pick(...FORMS), dice.pick(...FORMS)],
       pauseMaxMs: dice.pick(0, 5, 20),
-      tuning: dice.pick([], [], ['SET read_reservations = off'], ['SET reservation_timeout = 5']),
+      chainShare: dice.pick(0, 0.1, 0.6),
+      cutShares: [dice.pick(1, 1, 0), dice.pick(1, 0.5, 0)],
+      tuning: dice.pick(
+        [],
+        [],
+        ['SET read_reservations = off'],
+        ['SET reservation_timeout = 5'],
+        ['SET read_reservations = off', 'SET backdate_commits = off'],
+      ),
     };
     // A round that changes the schema needs new tables, so a series of them is expensive and learns nothing.
     const length = theme.changingShare === 1 ? SERIES_ROUNDS / 2 : SERIES_ROUNDS;
@@ -68,6 +76,10 @@ interface Series {
   readonly moves: readonly (readonly [string, Move])[];
   readonly forms: readonly Form[];
   readonly pauseMaxMs: number;
+  /** The fraction of blocks that continue with `COMMIT AND CHAIN`. */
+  readonly chainShare: number;
+  /** Choices for the probability that a statement of a block starts a new message. */
+  readonly cutShares: readonly number[];
   readonly tuning: readonly string[];
 }
 
@@ -87,7 +99,8 @@ class RoundDraw {
     const { theme, tuning } = this.#series;
     const node = (): number => d.int(1, this.#conditions.nodes);
     const sessions = this.#times(2, 4, (): SessionScript => {
-      return { node: node(), tuning, programs: this.#times(1, 4, () => this.#program()) };
+      const programs = this.#times(1, 4, () => [this.#program(), ...this.#inspection()]);
+      return { node: node(), tuning, programs: programs.flat() };
     });
     if (d.chance(theme.changingShare))
       sessions.push({ node: node(), tuning, programs: this.#times(1, 2, () => this.#migration()) });
@@ -120,14 +133,14 @@ class RoundDraw {
     const isReadOnly = moves
       .flat()
       .every(({ effect, sql }) => effect === 'none' && !/FOR |LOCK/.test(sql));
-    const isChained = !isReadOnly && d.chance(0.2);
+    const isChained = !isReadOnly && d.chance(this.#series.chainShare);
     const statements = [
       control(isReadOnly && d.chance(0.5) ? 'BEGIN READ ONLY' : 'BEGIN'),
       ...moves.flatMap((move) => this.#maybeInSavepoint(move)),
       ...(isChained ? [control('COMMIT AND CHAIN'), ...this.#move(), ...this.#move()] : []),
       control(d.chance(0.05) ? 'ROLLBACK' : 'COMMIT'),
     ];
-    const cutShare = this.#needsResponse(statements) ? 1 : d.pick(1, 1, 1, 0.5, 0, 0);
+    const cutShare = this.#needsResponse(statements) ? 1 : d.pick(...this.#series.cutShares);
     const isPipelined = !isChained && d.chance(0.3) && this.#mayPipeline(statements);
     const groups: Statement[][] = [];
     for (const statement of statements) {
@@ -144,6 +157,13 @@ class RoundDraw {
     // The oracle cannot know how much of an interrupted statement's effect on the session survives.
     if (this.#series.theme.recover !== undefined || !d.chance(0.12)) return move;
     return [control('SAVEPOINT s'), ...move, control(d.pick('ROLLBACK TO s', 'RELEASE s'))];
+  }
+
+  #inspection(): Program[] {
+    const { inspection } = this.#series.theme;
+    return inspection !== undefined && this.#dice.chance(0.5)
+      ? [[this.#message([inspection])]]
+      : [];
   }
 
   #migration(): Program {

@@ -105,7 +105,9 @@ class SerialRun implements Model<Txn, State> {
     if (!isChanged) return difference === undefined ? state : undefined;
     this.#current = undefined;
     if (difference !== undefined) return undefined;
-    this.#current = { order: [...state.order, txn], data: await this.#dump() };
+    const dump = await this.#dump();
+    if (dump.difference !== undefined) return undefined;
+    this.#current = { order: [...state.order, txn], data: dump.data };
     return this.#current;
   }
 
@@ -123,7 +125,8 @@ class SerialRun implements Model<Txn, State> {
     ];
     for (const txn of candidates.filter((each) => isReady(each, candidates))) {
       await this.#restore(state);
-      const { difference = 'matches, but leads nowhere' } = await this.#execute(txn);
+      const { difference = (await this.#dump()).difference ?? 'matches, but leads nowhere' } =
+        await this.#execute(txn);
       this.#current = undefined;
       lines.push(`  ${nameOf(txn)} (${txn.outcome}): ${difference}`);
     }
@@ -141,10 +144,20 @@ class SerialRun implements Model<Txn, State> {
     this.#current = state;
   }
 
-  async #dump(): Promise<string> {
-    const { fixture, sessions } = this.#recording.round;
-    const { responses } = await this.#oracle.query(sessions.length, fixture.dump.join('; '));
-    return responses.map((each, i) => formatResponse(fixture.dump[i] ?? '', each)).join();
+  /** Returns the data, and describes a row of an append-only table that the final data does not have. */
+  async #dump(): Promise<{ data: string; difference: string | undefined }> {
+    const { round, requests } = this.#recording;
+    const { dump, appendOnly = [] } = round.fixture;
+    const { responses } = await this.#oracle.query(round.sessions.length, dump.join('; '));
+    const [extra] = appendOnly.flatMap((i) => {
+      const final = new Set(requests.at(-1)?.reply.responses[i]?.rows.map(String));
+      const rows = responses[i]?.rows.filter((row) => !final.has(String(row))) ?? [];
+      return rows.map(
+        (row) => `the oracle writes (${row.join(', ')}), which is missing from ${dump[i]}`,
+      );
+    });
+    const data = responses.map((each, i) => formatResponse(dump[i] ?? '', each)).join();
+    return { data, difference: extra };
   }
 
   /** Runs the transaction until a response differs, and ends it. */
@@ -183,13 +196,17 @@ function has({ steps }: Txn, ...effects: Effect[]): boolean {
   return steps.some(({ statement }) => effects.includes(statement.effect));
 }
 
-/** A transaction that aborted must also have read a state of the serial order, until it was interrupted. */
+/**
+ * A transaction that aborted must also have read a state of the serial order, until it was interrupted or did something
+ * that only a commit verifies.
+ */
 function checkedSteps({ outcome, steps, isBlock }: Txn): readonly Step[] {
   if (outcome !== 'aborted') return steps;
   const end = steps.findIndex(
     ({ statement, response }) =>
       response === undefined ||
       isInterrupted(response) ||
+      statement.storesDraw === true ||
       (isBlock && DEFERRABLE.test(statement.sql) && response.tag?.endsWith(' 1')),
   );
   return end < 0 ? steps : steps.slice(0, isBlock ? end : 0);

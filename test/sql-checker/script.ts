@@ -20,6 +20,8 @@ export interface Statement {
   readonly isUnprepared?: boolean;
   /** It can only meet a row lock if it finds a row, so its `55P03` tells the client that there is one. */
   readonly locksFoundRows?: boolean;
+  /** It stores a sequence number or a clock reading, whose order among the rows is checked only at the commit. */
+  readonly storesDraw?: boolean;
   readonly queue?: QueueAccess;
 }
 
@@ -59,6 +61,8 @@ export interface Fixture {
   readonly reset: string;
   /** Queries whose results are the whole state, without values drawn from sequences and clocks. */
   readonly dump: readonly string[];
+  /** Positions in `dump` of tables whose rows never change. Their final rows rule out wrong orders early. */
+  readonly appendOnly?: readonly number[];
   /** The argument of `ALTER TABLE` for each possible split. */
   readonly splits: readonly string[];
   /** Initializes the state of a session. */

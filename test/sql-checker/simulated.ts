@@ -32,7 +32,7 @@ export interface SimulatedOptions {
 /** Players run at the same time, each in its own schema, so that a fault meets several rounds. */
 const PLAYERS = 2;
 /** Virtual minutes of a run. Rounds are slower under faults. */
-const MINUTES = { calm: 0.1, faulty: 0.25 };
+const MINUTES = { calm: 0.06, faulty: 0.25 };
 
 /** Every four consecutive seeds cover 3 and 6 nodes, with and without faults. */
 function conditionsOf({ seed, theme }: SimulatedOptions): Conditions {

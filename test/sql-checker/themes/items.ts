@@ -33,6 +33,7 @@ export const ITEMS: Theme = {
     CREATE TABLE item (id int PRIMARY KEY, team int NOT NULL REFERENCES team ON DELETE CASCADE,
       points int NOT NULL, slot int UNIQUE);
     CREATE INDEX ON item (team);
+    CREATE INDEX ON item (points) WHERE points >= 3;
     CREATE TABLE note (item int REFERENCES item DEFERRABLE INITIALLY DEFERRED);
     CREATE VIEW total AS SELECT team, sum(points) AS points FROM item GROUP BY team;
     CREATE FUNCTION count_move() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -133,6 +134,12 @@ export const ITEMS: Theme = {
         write(`UPDATE team SET budget = {last} WHERE id = ${key}`),
       ];
     },
+    'take an advisory lock': (d) => [
+      read(d.pick("SELECT to_regclass('team') IS NULL", 'SELECT points FROM item WHERE id = {1}')),
+      read("SELECT pg_advisory_xact_lock('team'::regclass::int)"),
+      read('SELECT budget + 1 FROM team WHERE id = {1}'),
+      write('UPDATE team SET budget = {last} WHERE id = {1}'),
+    ],
     'count, then insert': (d) => {
       const key = d.value(1, 2);
       return [
@@ -171,8 +178,6 @@ export const ITEMS: Theme = {
     'add a check': (d) => `ALTER TABLE team ADD CHECK (moves < ${d.int(1, 2)})`,
     'widen a column': () => 'ALTER TABLE team ALTER budget TYPE bigint',
     'disable a trigger': () => 'ALTER TABLE item DISABLE TRIGGER count_move',
-    'replace a function': (d) =>
-      `CREATE OR REPLACE FUNCTION bonus(n int) RETURNS int LANGUAGE sql AS 'SELECT n + ${d.int(2, 3)}'`,
     'replace a view': () =>
       'CREATE OR REPLACE VIEW total AS SELECT team, count(*) AS points FROM item GROUP BY team',
     'drop a foreign key': () => 'ALTER TABLE item DROP CONSTRAINT item_team_fkey',

@@ -2,11 +2,16 @@
  * Ledgers whose entries are ordered by a sequence or by the clock. Every deposit reads the newest entry, so the drawn
  * values must increase in the serial order.
  */
+import type { Statement } from '../script.ts';
 import type { Theme } from './theme.ts';
 import { ESSENTIAL, NAP, read, write } from './theme.ts';
 
+const store = (sql: string): Statement => write(sql, { storesDraw: true });
+
 function ledger(name: string, position: string, draw: string, drawn: string): Theme {
-  const newest = '(SELECT balance FROM ledger ORDER BY position DESC LIMIT 1)';
+  // Two readings of a clock may be equal. The balance only grows, so it breaks the tie.
+  const tie = drawn === 'int' ? '' : ', balance DESC';
+  const newest = `(SELECT balance FROM ledger ORDER BY position DESC${tie} LIMIT 1)`;
   const deposit = (amount: number): string =>
     `INSERT INTO ledger (amount, balance) SELECT {${amount}}, {${amount}} + ${newest}`;
   return {
@@ -22,20 +27,23 @@ function ledger(name: string, position: string, draw: string, drawn: string): Th
         PERFORM nap(ms); INSERT INTO ledger VALUES (p, n, n + ${newest}); RETURN n;
       END $$`,
     reset: 'DELETE FROM ledger; INSERT INTO ledger (amount, balance) VALUES (1, 1)',
-    dump: ['SELECT amount, balance FROM ledger ORDER BY position'],
+    dump: ['SELECT amount, balance FROM ledger ORDER BY position, balance'],
+    appendOnly: [0],
     splits: [],
     moves: {
-      deposit: (d) => write(deposit(d.fresh()) + d.pick('', '', ' RETURNING balance')),
+      deposit: (d) => store(deposit(d.fresh()) + d.pick('', '', ' RETURNING balance')),
       'deposit in a trigger': (d) =>
-        write(`INSERT INTO ledger (amount, delay) VALUES ({${d.fresh()}}, ${d.value(0, 20)})`),
-      'deposit in a function': (d) => write(`SELECT deposit({${d.fresh()}}, ${d.value(0, 20)})`),
+        store(`INSERT INTO ledger (amount, delay) VALUES ({${d.fresh()}}, ${d.value(0, 20)})`),
+      'deposit in a function': (d) => store(`SELECT deposit({${d.fresh()}}, ${d.value(0, 20)})`),
       'read, then deposit': (d) => [
-        read(`SELECT ${newest}`, ESSENTIAL),
-        write(`INSERT INTO ledger (amount, balance) VALUES ({${d.fresh()}}, {last} + 1)`),
+        read(`SELECT set_config('app.balance', ${newest}::text, true)`, ESSENTIAL),
+        store(
+          `INSERT INTO ledger (amount, balance) VALUES ({${d.fresh()}}, current_setting('app.balance')::int + 1)`,
+        ),
       ],
       'draw, then deposit': (d) => [
         read(`SELECT set_config('app.drawn', ${draw}::text, true) IS NULL`, ESSENTIAL),
-        write(
+        store(
           `INSERT INTO ledger SELECT current_setting('app.drawn')::${drawn}, {${d.fresh()}}, 1 + ${newest}`,
         ),
       ],

@@ -9,10 +9,13 @@ const UNPREPARED = { isUnprepared: true };
 export const TYPES: Theme = {
   name: 'types',
   create: `CREATE TYPE state AS ENUM ('new', 'done');
-    CREATE TABLE task (id int PRIMARY KEY, owner int, due date, state state DEFAULT 'new', visits int DEFAULT 0)`,
+    CREATE TABLE task (id int PRIMARY KEY, owner int, due date, state state DEFAULT 'new', visits int DEFAULT 0);
+    CREATE FUNCTION edition() RETURNS int LANGUAGE sql AS 'SELECT 0'`,
   reset: "DELETE FROM task; INSERT INTO task VALUES (1, 7, '2020-03-01'), (2, 8, '2020-03-02')",
   dump: ['SELECT * FROM task'],
   splits: ['task SPLIT AT VALUES (2)'],
+  // A function is not versioned with the snapshot, so only a transaction that reads no table can depend on it.
+  inspection: read('SELECT edition()'),
   moves: {
     'compare a number': (d) => read(`SELECT count(*) FROM task WHERE owner = ${d.value(7, 8)}`),
     'compare a date': (d) => read(`SELECT id FROM task WHERE due <= ${date(d)}`),
@@ -42,6 +45,9 @@ export const TYPES: Theme = {
     'add a label': () => "ALTER TYPE state ADD VALUE 'paused'",
     'rename a label': () => "ALTER TYPE state RENAME VALUE 'new' TO 'fresh'",
     'add a counter': () => 'ALTER TABLE task ADD COLUMN extra int DEFAULT 0',
+    'replace a function': (d) =>
+      `CREATE OR REPLACE FUNCTION edition() RETURNS int LANGUAGE sql AS 'SELECT ${d.fresh()}'`,
+    'require a date': () => "ALTER TABLE task ADD CHECK (due < '2020-03-03')",
     'change a default': (d) => `ALTER TABLE task ALTER visits SET DEFAULT ${d.int(1, 9)}`,
   },
 };

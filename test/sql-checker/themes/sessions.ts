@@ -26,6 +26,7 @@ export const SESSIONS: Theme = {
     'SELECT * FROM customer',
     'SELECT * FROM handled',
   ],
+  appendOnly: [1, 2, 4],
   splits: ['orders SPLIT AT VALUES (0)', 'customer SPLIT AT VALUES (2)'],
   recover:
     'CLOSE ALL; DISCARD SEQUENCES; DECLARE items CURSOR WITH HOLD FOR SELECT generate_series(1, 50)',

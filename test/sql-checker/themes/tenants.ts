@@ -30,13 +30,13 @@ export const TENANTS: Theme = {
   ],
   splits: ['doc_low SPLIT AT VALUES (2)', 'doc_high SPLIT AT VALUES (10)'],
   login: "SET app.tenant = '1'",
+  inspection: read(`SELECT ${CURRENT}, current_user = 'tenant'`),
   moves: {
     'set the tenant': (d) => configure(`SET app.tenant = '${d.int(1, 2)}'`),
     'look up the tenant': (d) =>
       configure(
         `SELECT set_config('app.tenant', tenant::text, ${d.pick('true', 'false')}) FROM token WHERE id = ${tenant(d)}`,
       ),
-    'show the tenant': () => read(`SELECT ${CURRENT}, current_user = 'tenant'`),
     'change the role': (d) => configure(d.pick('SET ROLE tenant', 'SET ROLE tenant', 'RESET ROLE')),
     'work as a tenant': (d) => [
       read('SET LOCAL ROLE tenant', ESSENTIAL),
