@@ -153,7 +153,7 @@ const ATTACKS: readonly Attack[] = [
     seed: 5,
   },
   { rule: 'TXN-17', workloads: ALL, seed: 2 },
-  { rule: 'TXN-18', workloads: ['foreign-keys'], seed: 9 },
+  { rule: 'TXN-18', workloads: ['foreign-keys'], seed: 10 },
   {
     rule: 'TXN-19',
     workloads: ['historical-reads'],

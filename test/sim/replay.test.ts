@@ -49,6 +49,20 @@ it.each([
   expect(await withBroken('TXN-27', outcome)).toBe('COMMIT, SELECT 1 105');
 });
 
+it('moves now() up to the rows that an earlier statement has read, and then keeps it', async () => {
+  const { at, one, other } = await start();
+  await at.all(one, ['CREATE TABLE log (at timestamptz DEFAULT now())', 'BEGIN']);
+  const later = async (client: typeof one, text: string): Promise<string> => {
+    await at.world.run(50);
+    return at.world.settle(client.run(text));
+  };
+  await later(other, 'INSERT INTO log DEFAULT VALUES');
+  expect(await later(one, 'SELECT count(*) FROM log')).toBe('SELECT 1 1');
+  const isBetween = 'now() >= max(at) AND now() < statement_timestamp()';
+  expect(await later(one, `SELECT ${isBetween} FROM log`)).toBe('SELECT 1 t');
+  expect(await later(one, 'SELECT now()')).toBe(await later(one, 'SELECT now()'));
+});
+
 describe('a replay after a refused commit', () => {
   it.each([
     { phases: 'one phase', split: [], counter: 'txnsOnePhase' },
