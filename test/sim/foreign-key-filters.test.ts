@@ -1,4 +1,4 @@
-/** Tests that a foreign key without a suitable index depends only on the rows that reference the changed key (TXN-20). */
+/** Tests that a foreign key without an index depends only on the rows that reference the changed key (TXN-20). */
 import { describe, expect, it } from 'vitest';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

@@ -1,6 +1,6 @@
 /**
- * Builds the read filter (TXN-20) for a foreign key's search of its referencing table. Without one, deleting a parent row
- * would conflict with every write to a child table that has no index on the foreign key.
+ * Builds the read filter (TXN-20) for a foreign key's search of its referencing table. Without one, deleting a parent
+ * row would conflict with every write to a child table that has no index on the foreign key.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';

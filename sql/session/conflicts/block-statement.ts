@@ -14,8 +14,8 @@ const TEXT_MAX = 1024;
 export interface PlanAwareAdvisor extends ReadAdvisor {
   /**
    * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
-   * remaining reads never wait, except in the other tables of `locking`. Unless the statement shares its rows with other
-   * workers, they still learn from conflicts and make writers wait. Without `locking`, no read takes a reservation.
+   * remaining reads never wait, except in the other tables of `locking`. Unless the statement shares its rows with
+   * other workers, they still learn from conflicts and make writers wait. Without `locking`, no read reserves.
    */
   exempt(locking?: NoWaitLocking): void;
   /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */

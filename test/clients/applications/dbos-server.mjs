@@ -1,6 +1,6 @@
 /**
- * DBOS workflows with steps, children, messages and queues. The arguments are the directory where DBOS is installed, the
- * database URL and the HTTP port.
+ * DBOS workflows with steps, children, messages and queues. The arguments are the directory where DBOS is installed,
+ * the database URL and the HTTP port.
  */
 import { createRequire } from 'node:module';
 import process from 'node:process';
