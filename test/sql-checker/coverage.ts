@@ -30,6 +30,7 @@ export const COUNTERS = [
 ] as const satisfies readonly (keyof Counters)[];
 
 const SQL_PROBES = PROBES.filter((probe) => /^(replay|filter|reservation):/.test(probe));
+const RARE_PROBE: Probe = 'filter: a changed index entry was judged by its row';
 const MOVES = THEMES.flatMap(({ name, moves, changes }) =>
   Object.keys({ ...moves, ...changes }).map((move) => `${name}: ${move}`),
 );
@@ -39,9 +40,11 @@ const FORMS = ['simple', 'execute', 'unnamed', 'named'].flatMap((form) =>
 const OUTCOMES = ['committed', 'aborted', 'unknown'];
 
 /** The routes, the other shortcuts and the forms of messages. A few seeds must use all of them. */
-export const MECHANISMS = [...COUNTERS, ...SQL_PROBES, ...FORMS];
+export const MECHANISMS = [...COUNTERS, ...SQL_PROBES, ...FORMS].filter(
+  (name) => name !== RARE_PROBE,
+);
 /** Everything that a long run in the simulator must use. */
-const EXPECTED = [...MECHANISMS, ...MOVES, ...OUTCOMES];
+const EXPECTED = [...MECHANISMS, RARE_PROBE, ...MOVES, ...OUTCOMES];
 
 export class Coverage {
   readonly #counts = new Map<string, number>();

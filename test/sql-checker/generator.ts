@@ -162,7 +162,7 @@ class RoundDraw {
   #inspection(): Program[] {
     const { inspection } = this.#series.theme;
     return inspection !== undefined && this.#dice.chance(0.5)
-      ? [[this.#message([inspection])]]
+      ? [[this.#message([inspection(this.#dice)])]]
       : [];
   }
 

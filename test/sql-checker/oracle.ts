@@ -26,6 +26,8 @@ interface State {
   /** The transactions that lead to this state, without those that changed nothing. */
   readonly order: readonly Txn[];
   readonly data: string;
+  /** The rows of the append-only tables. */
+  readonly appended: readonly string[];
 }
 
 export class Oracle {
@@ -84,7 +86,7 @@ export class Oracle {
 
 /** The oracle as a model for the search in one round. */
 class SerialRun implements Model<Txn, State> {
-  readonly initial: State = { order: [], data: '' };
+  readonly initial: State = { order: [], data: '', appended: [] };
   readonly #oracle: Oracle;
   readonly #recording: Recording;
   readonly #history: readonly Txn[];
@@ -105,9 +107,8 @@ class SerialRun implements Model<Txn, State> {
     if (!isChanged) return difference === undefined ? state : undefined;
     this.#current = undefined;
     if (difference !== undefined) return undefined;
-    const dump = await this.#dump();
-    if (dump.difference !== undefined) return undefined;
-    this.#current = { order: [...state.order, txn], data: dump.data };
+    const after = await this.#stateAfter(txn, state);
+    if (typeof after !== 'string') this.#current = after;
     return this.#current;
   }
 
@@ -125,8 +126,8 @@ class SerialRun implements Model<Txn, State> {
     ];
     for (const txn of candidates.filter((each) => isReady(each, candidates))) {
       await this.#restore(state);
-      const { difference = (await this.#dump()).difference ?? 'matches, but leads nowhere' } =
-        await this.#execute(txn);
+      const after = (await this.#execute(txn)).difference ?? (await this.#stateAfter(txn, state));
+      const difference = typeof after === 'string' ? after : 'matches, but leads nowhere';
       this.#current = undefined;
       lines.push(`  ${nameOf(txn)} (${txn.outcome}): ${difference}`);
     }
@@ -144,20 +145,25 @@ class SerialRun implements Model<Txn, State> {
     this.#current = state;
   }
 
-  /** Returns the data, and describes a row of an append-only table that the final data does not have. */
-  async #dump(): Promise<{ data: string; difference: string | undefined }> {
+  /** Returns the state that the database has after `txn`, or says why that state cannot lead to the final data. */
+  async #stateAfter(txn: Txn, before: State): Promise<State | string> {
     const { round, requests } = this.#recording;
     const { dump, appendOnly = [] } = round.fixture;
     const { responses } = await this.#oracle.query(round.sessions.length, dump.join('; '));
-    const [extra] = appendOnly.flatMap((i) => {
-      const final = new Set(requests.at(-1)?.reply.responses[i]?.rows.map(String));
-      const rows = responses[i]?.rows.filter((row) => !final.has(String(row))) ?? [];
-      return rows.map(
-        (row) => `the oracle writes (${row.join(', ')}), which is missing from ${dump[i]}`,
+    const appendedIn = (results: readonly Response[]): string[] =>
+      appendOnly.flatMap(
+        (i) => results[i]?.rows.map((row) => `(${row.join(', ')}) of ${dump[i]}`) ?? [],
       );
-    });
+    const order = [...before.order, txn];
+    const appended = appendedIn(responses);
+    const final = appendedIn(requests.at(-1)?.reply.responses ?? []);
+    const lost = before.appended.find((row) => final.includes(row) && !appended.includes(row));
+    if (lost !== undefined) return `the oracle removes the final row ${lost}`;
+    const mayTruncate = this.#history.some((each) => truncates(each) && !order.includes(each));
+    const extra = mayTruncate ? undefined : appended.find((row) => !final.includes(row));
+    if (extra !== undefined) return `the final data lacks the oracle's row ${extra}`;
     const data = responses.map((each, i) => formatResponse(dump[i] ?? '', each)).join();
-    return { data, difference: extra };
+    return { order, data, appended };
   }
 
   /** Runs the transaction until a response differs, and ends it. */
@@ -190,6 +196,10 @@ class SerialRun implements Model<Txn, State> {
       reference ?? withoutSkipped(step, txn, this.#history, this.#recording.hasFaults),
     );
   }
+}
+
+function truncates({ hasEffect, steps }: Txn): boolean {
+  return hasEffect && steps.some(({ statement }) => statement.sql.startsWith('TRUNCATE'));
 }
 
 function has({ steps }: Txn, ...effects: Effect[]): boolean {

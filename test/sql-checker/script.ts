@@ -61,7 +61,7 @@ export interface Fixture {
   readonly reset: string;
   /** Queries whose results are the whole state, without values drawn from sequences and clocks. */
   readonly dump: readonly string[];
-  /** Positions in `dump` of tables whose rows never change. Their final rows rule out wrong orders early. */
+  /** Positions in `dump` of tables that only INSERT and TRUNCATE change. Their final rows rule out wrong orders early. */
   readonly appendOnly?: readonly number[];
   /** The argument of `ALTER TABLE` for each possible split. */
   readonly splits: readonly string[];

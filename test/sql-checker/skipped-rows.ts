@@ -14,6 +14,9 @@ import type { Step, Txn } from './history.ts';
 /** Marks the place in a `WHERE` clause at which the oracle hides rows. */
 export const SKIPPED = '/* skipped */';
 
+/** A scan can lock only rows that satisfy this part of its condition, because these columns never change. */
+const FIXED_CONDITION = /\b(id|kind) = \{\d+\}/;
+
 /** Returns the statement for the oracle. `hasFaults` means that the locks of any past transaction may linger. */
 export function withoutSkipped(
   step: Step,
@@ -35,7 +38,8 @@ export function withoutSkipped(
       const access = each.queue;
       if (access === undefined || request.sent > txn.end) continue;
       if (!('id' in access)) {
-        if (result?.tag?.endsWith(' 0') !== true) reasons.push('true');
+        if (result?.tag?.endsWith(' 0') !== true)
+          reasons.push(FIXED_CONDITION.exec(each.sql)?.[0] ?? 'true');
         continue;
       }
       const wasLocked = access.kind === 'enqueue' && request.sent < step.request.received;

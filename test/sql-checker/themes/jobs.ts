@@ -54,7 +54,11 @@ export const JOBS: Theme = {
         { queue: { kind: 'claim' } },
       ),
     'skip, then take': (d) => [skipping(d, kind(d)), take(d)],
-    'skip, then add': (d) => [skipping(d, '{2}'), d.chance(0.7) ? insert(d, '{2}') : enqueue(d)],
+    'skip, then add': (d) => {
+      const of = d.value(3, 4);
+      return [skipping(d, of), insert(d, of)];
+    },
+    'skip, then wake': (d) => [skipping(d, '{2}'), enqueue(d)],
     'lock, then take': (d) => [
       read(
         `${ready(kind(d))} ORDER BY id${d.pick('', ' LIMIT 5')} FOR UPDATE${d.pick('', ' NOWAIT')}`,

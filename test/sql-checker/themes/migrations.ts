@@ -14,8 +14,9 @@ export const TYPES: Theme = {
   reset: "DELETE FROM task; INSERT INTO task VALUES (1, 7, '2020-03-01'), (2, 8, '2020-03-02')",
   dump: ['SELECT * FROM task'],
   splits: ['task SPLIT AT VALUES (2)'],
-  // A function is not versioned with the snapshot, so only a transaction that reads no table can depend on it.
-  inspection: read('SELECT edition()'),
+  // A replaced function and an added column are outside the guarantee for a block that spans the change.
+  inspection: (d) =>
+    read(d.pick('SELECT edition()', `SELECT ${d.pick('task', '*')} FROM task WHERE id = ${id(d)}`)),
   moves: {
     'compare a number': (d) => read(`SELECT count(*) FROM task WHERE owner = ${d.value(7, 8)}`),
     'compare a date': (d) => read(`SELECT id FROM task WHERE due <= ${date(d)}`),
@@ -28,8 +29,6 @@ export const TYPES: Theme = {
     'update a date': (d) => write(`UPDATE task SET due = ${date(d)} WHERE id = ${id(d)}`),
     'return an enum': (d) =>
       write(`UPDATE task SET visits = visits + 1 WHERE id = ${id(d)} RETURNING state`),
-    'read a whole row': (d) =>
-      read(`SELECT ${d.pick('task', 'task', '*')} FROM task WHERE id = ${id(d)}`),
     'store the last label': (d) =>
       write(`UPDATE task SET state = enum_last(state) WHERE id = ${id(d)}`),
     'use a new column': (d) =>
@@ -63,6 +62,7 @@ export const EVENTS: Theme = {
     'SELECT count(*) FROM event WHERE id > (SELECT last_value FROM event_id_seq)',
     'SELECT count(id) - count(DISTINCT id) FROM event',
   ],
+  appendOnly: [0],
   splits: [],
   moves: {
     'log an event': (d) => write(`INSERT INTO event (tag) VALUES ({${d.fresh()}})`),

@@ -8,9 +8,7 @@ const CURRENT = "current_setting('app.tenant')::int";
 
 export const TENANTS: Theme = {
   name: 'tenants',
-  create: `DO $$ BEGIN
-      IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'tenant') THEN CREATE ROLE tenant; END IF;
-    END $$;
+  create: `DO $$ BEGIN CREATE ROLE tenant; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
     CREATE TABLE token (id int PRIMARY KEY, tenant int);
     CREATE TABLE share (owner int, reader int, PRIMARY KEY (owner, reader));
     CREATE TABLE doc (id int PRIMARY KEY, owner int, size int) PARTITION BY RANGE (id);
@@ -30,7 +28,7 @@ export const TENANTS: Theme = {
   ],
   splits: ['doc_low SPLIT AT VALUES (2)', 'doc_high SPLIT AT VALUES (10)'],
   login: "SET app.tenant = '1'",
-  inspection: read(`SELECT ${CURRENT}, current_user = 'tenant'`),
+  inspection: () => read(`SELECT ${CURRENT}, current_user = 'tenant'`),
   moves: {
     'set the tenant': (d) => configure(`SET app.tenant = '${d.int(1, 2)}'`),
     'look up the tenant': (d) =>

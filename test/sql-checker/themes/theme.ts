@@ -44,8 +44,8 @@ export type Move = (dice: Dice) => Statement | readonly Statement[];
 
 export interface Theme extends Fixture {
   readonly moves: Readonly<Record<string, Move>>;
-  /** Shows the state of the session. It often follows a transaction, whichever moves the round uses. */
-  readonly inspection?: Statement;
+  /** A query that runs alone. It often follows a transaction, whichever moves the round uses. */
+  readonly inspection?: (dice: Dice) => Statement;
   /** Schema changes, which some rounds mix in. */
   readonly changes: Readonly<Record<string, (dice: Dice) => string>>;
   /** The fraction of rounds with schema changes. */
