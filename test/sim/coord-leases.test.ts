@@ -225,7 +225,8 @@ describe('the expiry of leases', () => {
     expect(await client.ask(LEASES)).toBe('1');
     await world.run(BOUND_MS + 500);
     expect(await client.ask(LEASES)).toBe('0');
-    await world.run(15_000);
+    // The record of reads after a locking scan keeps a range awake for the first 10 s (TXN-24).
+    await world.run(25_000);
     expect([coord.total('rangesAwakeNow'), coord.warnings]).toEqual([0, []]);
   });
 });

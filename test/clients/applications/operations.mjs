@@ -3,7 +3,7 @@ import http from 'node:http';
 import { json } from 'node:stream/consumers';
 
 export function serveOperations(port, operations) {
-  const server = http.createServer(async (request, response) => {
+  const answer = async (request, response) => {
     if (request.method !== 'POST') return response.end();
     try {
       const result = await operations[request.url.slice(1)](await json(request));
@@ -12,6 +12,7 @@ export function serveOperations(port, operations) {
       console.error(error);
       return response.writeHead(500).end(String(error.cause ?? error));
     }
-  });
+  };
+  const server = http.createServer((request, response) => void answer(request, response));
   server.listen(Number(port), '127.0.0.1');
 }
