@@ -38,7 +38,8 @@ export function withoutSkipped(
       const access = each.queue;
       if (access === undefined || request.sent > txn.end) continue;
       if (!('id' in access)) {
-        if (result?.tag?.endsWith(' 0') !== true)
+        // A scan that found nothing may still have locked rows in a replay, which then aborted its transaction.
+        if (result?.tag?.endsWith(' 0') !== true || other.outcome !== 'committed')
           reasons.push(FIXED_CONDITION.exec(each.sql)?.[0] ?? 'true');
         continue;
       }
