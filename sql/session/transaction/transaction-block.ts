@@ -245,6 +245,8 @@ export class TransactionBlock {
    */
   fail(): void {
     this.isFailed = true;
+    // TXN-26: the client may have learned from the failed statement, and a retry would forget its reads.
+    this.isFresh = false;
     const last = this.#savepoints.at(-1);
     if (last === undefined) this.rollback();
     else {
