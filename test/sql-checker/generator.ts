@@ -8,7 +8,7 @@ import { control } from './script.ts';
 import { SKIPPED } from './skipped-rows.ts';
 import { ERRORS } from './themes/errors.ts';
 import { ITEMS } from './themes/items.ts';
-import { JOBS } from './themes/jobs.ts';
+import { JOBS, STRICT_JOBS } from './themes/jobs.ts';
 import { CLOCK_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
 import { EVENTS, TYPES } from './themes/migrations.ts';
 import { SESSIONS } from './themes/sessions.ts';
@@ -26,9 +26,10 @@ export const THEMES = [
   TENANTS,
   TYPES,
   EVENTS,
+  STRICT_JOBS,
 ];
 /** Themes with more moves get more rounds. */
-const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, JOBS, TENANTS, TYPES];
+const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];
 const FORMS: readonly Form[] = ['simple', 'simple', 'unnamed', 'named', 'named', 'execute'];
 const SERIES_ROUNDS = 6;
 

@@ -192,9 +192,7 @@ class SerialRun implements Model<Txn, State> {
   #sqlOf(step: Step, txn: Txn): string {
     const { sql, reference } = step.statement;
     if (sql === 'COMMIT AND CHAIN') return 'COMMIT';
-    return withLiterals(
-      reference ?? withoutSkipped(step, txn, this.#history, this.#recording.hasFaults),
-    );
+    return withLiterals(reference ?? withoutSkipped(step, txn, this.#history, this.#recording));
   }
 }
 

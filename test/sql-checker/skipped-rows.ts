@@ -4,15 +4,17 @@
  *
  * - Another transaction may have had it locked.
  * - The scan is a claim that returned a row, and a concurrent transaction enqueued the missing one. This does not apply
- *   if the scan's own transaction enqueues a row.
+ *   if the scan's own transaction enqueues a row, or has asked for SERIALIZABLE.
  *
  * A replay repeats the scan, so a lock counts until the scan's transaction ends. The lock of the statement that made a
  * row match does not count that long. It would excuse every write skew.
  */
 import type { Step, Txn } from './history.ts';
+import type { Recording } from './player.ts';
 
 /** Marks the place in a `WHERE` clause at which the oracle hides rows. */
 export const SKIPPED = '/* skipped */';
+export const ASK_FOR_SERIALIZABLE = 'SET default_transaction_isolation = serializable';
 
 /** A scan can lock only rows that satisfy this part of its condition, because these columns never change. */
 const FIXED_CONDITION = /\b(id|kind) = \{\d+\}/;
@@ -22,12 +24,14 @@ export function withoutSkipped(
   step: Step,
   txn: Txn,
   history: readonly Txn[],
-  hasFaults: boolean,
+  { round, hasFaults }: Recording,
 ): string {
   const { statement, response } = step;
   if (!statement.sql.includes(SKIPPED)) return statement.sql;
   const returned = (response?.rows ?? []).map(([id]) => Number(id));
-  const isClaim = statement.queue?.kind === 'claim' && returned.length > 0 && !addsJobs(txn);
+  const mayBeClaim =
+    round.fixture.login !== ASK_FOR_SERIALIZABLE && statement.queue?.kind === 'claim';
+  const isClaim = mayBeClaim && returned.length > 0 && !addsJobs(txn);
   const reasons = hasFaults ? ['true'] : ['false'];
   for (const other of history) {
     // A rollback releases its locks in the background.

@@ -1,6 +1,6 @@
 /** A work queue: scans that lock or skip rows, producers that read nothing, and observers. */
 import type { Statement } from '../script.ts';
-import { SKIPPED } from '../skipped-rows.ts';
+import { ASK_FOR_SERIALIZABLE, SKIPPED } from '../skipped-rows.ts';
 import type { Dice, Theme } from './theme.ts';
 import { read, write } from './theme.ts';
 
@@ -97,3 +97,6 @@ export const JOBS: Theme = {
   changingShare: 0.05,
   changes: { 'index the queue': () => "CREATE INDEX ON job (kind, id) WHERE state = 'ready'" },
 };
+
+/** The same queue for clients that ask for SERIALIZABLE, whose claims may miss only locked rows. */
+export const STRICT_JOBS: Theme = { ...JOBS, name: 'strict-jobs', login: ASK_FOR_SERIALIZABLE };
