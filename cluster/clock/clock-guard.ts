@@ -49,8 +49,10 @@ export class ClockGuard {
 
   onWallReading(from: NodeId, wallMs: number): void {
     const monotonic = this.#clock.monotonicMs();
+    const ownWallMs = this.#clock.wallMs();
+    this.#hlc.noteLead(from, wallMs - ownWallMs);
     const isInvalidation = this.#recordOffset(from, wallMs - monotonic);
-    const isOwnInvalidation = this.#recordOffset(this.#self, this.#clock.wallMs() - monotonic);
+    const isOwnInvalidation = this.#recordOffset(this.#self, ownWallMs - monotonic);
     if (isInvalidation || isOwnInvalidation) this.#renewCap();
   }
 

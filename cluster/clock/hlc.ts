@@ -8,6 +8,7 @@
  */
 import { assert } from '../../src/base/assert.ts';
 import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import type { NodeId } from '../../src/base/ids.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, timestampOfUnixMs, unixMsOf } from '../../src/base/timestamp.ts';
 import type { Clock } from '../../src/base/env/env.ts';
@@ -21,6 +22,7 @@ export class Hlc {
   #latest: Timestamp;
   /** The wall clock raises the HLC no higher than the monotonic clock plus this offset (CLOCK-4). */
   #wallCapOffsetMs = Number.POSITIVE_INFINITY;
+  readonly #leadsMs = new Map<NodeId, number>();
 
   constructor(clock: Clock, floor: Timestamp) {
     this.#clock = clock;
@@ -52,14 +54,20 @@ export class Hlc {
   }
 
   /**
-   * Raises a reading of the wall clock to this clock, so that it is not older than a commit that the node knows of. If
-   * this clock is far ahead of the cluster's wall clocks, they have been set back, and the reading is returned
-   * unchanged.
+   * Raises a reading of the wall clock to this clock, so that it is not older than a reading in a commit that the node
+   * knows of. It never passes the fastest wall clock, because a restart or a new leader can put this clock ahead of all
+   * of them. A reading is not raised to a clock far beyond the cap either.
    */
   raise(wallMs: number): number {
     const ms = unixMsOf(this.#latest);
     if (ms <= wallMs || !Number.isFinite(this.#wallCapOffsetMs)) return wallMs;
-    return ms <= this.#clock.monotonicMs() + this.#wallCapOffsetMs + SET_BACK_MS ? ms : wallMs;
+    if (ms > this.#clock.monotonicMs() + this.#wallCapOffsetMs + SET_BACK_MS) return wallMs;
+    return Math.min(ms, wallMs + Math.max(0, ...this.#leadsMs.values()));
+  }
+
+  /** Records how far a node's wall clock is ahead. A delayed message understates that, so the value falls slowly. */
+  noteLead(node: NodeId, leadMs: number): void {
+    this.#leadsMs.set(node, Math.max(leadMs, (this.#leadsMs.get(node) ?? 0) - 1));
   }
 
   forward(ts: Timestamp): void {

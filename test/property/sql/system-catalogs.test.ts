@@ -121,7 +121,7 @@ it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (
   let rebuilt = await catalogsOf(reader);
 
   for (let round = 0; round < ROUNDS; round++) {
-    await linesOf(late, "BEGIN; SELECT 'pg_class'::regclass");
+    await linesOf(late, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 'pg_class'::regclass");
     const isBlock = round % 2 === 1;
     if (isBlock) await linesOf(writer, 'BEGIN');
     for (let done = 0; done < CHANGES_PER_ROUND;) {
