@@ -271,6 +271,11 @@ export function hasTypeDefinition(type: SqlType): boolean {
   );
 }
 
+/** Returns whether the OID and the modifier describe the type completely, so that they can be the key of a cache. */
+export function isCacheable(type: SqlType): boolean {
+  return !hasTypeDefinition(type) && (type.collation ?? type.element?.collation) === undefined;
+}
+
 /** Returns the schema, name and labels of a type that is defined in the catalog. */
 export function enumerationOf({ enumeration }: SqlType): Enumeration {
   return must(enumeration, 'the type is not in the catalog');

@@ -116,6 +116,9 @@ function randomStatements(seed: number): { query: () => string; write: () => str
 describe('join values', () => {
   it.each(['SELECT 1', 'ANALYZE'])('narrow a read to the rows that can match, after %s', (first) =>
     withClients(async (reader, writer) => {
+      // Operators and casts are cached for the whole process. A collation in one of them would rule out a filter.
+      await writer.run(`CREATE TABLE other (a varchar(9) COLLATE "en-x-icu", b text COLLATE "en-x-icu");
+        SELECT a = b, b = a, a::text FROM other`);
       await writer.run(PAGES);
       await writer.run(first);
       const endAfter = async (query: string, page: number): Promise<string> => {

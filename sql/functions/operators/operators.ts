@@ -6,7 +6,7 @@ import { SqlError, notSupported, undefinedOperator } from '../../errors/sql-erro
 import { findCast } from '../../types/casts/casts.ts';
 import type { Cast } from '../../types/casts/casts.ts';
 import { HSTORE_OID } from '../../types/enumeration.ts';
-import { hasTypeDefinition, BOOL, RECORD, TEXT, withoutDomain } from '../../types/sql-type.ts';
+import { isCacheable, BOOL, RECORD, TEXT, withoutDomain } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from '../function-types.ts';
@@ -37,7 +37,7 @@ const ALIASES: Readonly<Record<string, string>> = {
  * errors carry no position.
  */
 export function resolveBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperator {
-  if (hasTypeDefinition(left) || hasTypeDefinition(right))
+  if (!isCacheable(left) || !isCacheable(right))
     return findBinary(ALIASES[symbol] ?? symbol, left, right);
   const key = `${symbol} ${left.oid},${left.modifier} ${right.oid},${right.modifier}`;
   const cached = binaryCache.get(key);

@@ -9,7 +9,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import {
-  hasTypeDefinition,
+  isCacheable,
   REGCLASS,
   TEXT,
   UNKNOWN,
@@ -106,7 +106,7 @@ const MAX_CACHED = 4096;
 
 /** Returns the cast, or undefined if the context allows none. The cast also applies the target's type modifier. */
 export function findCast(from: SqlType, to: SqlType, context: CastContext): Cast | undefined {
-  if (hasTypeDefinition(from) || hasTypeDefinition(to)) return makeCast(from, to, context);
+  if (!isCacheable(from) || !isCacheable(to)) return makeCast(from, to, context);
   const key = `${from.oid},${from.modifier},${to.oid},${to.modifier},${context}`;
   const known = cache.get(key);
   if (known !== undefined || cache.has(key)) return known;
