@@ -98,5 +98,5 @@ export const JOBS: Theme = {
   changes: { 'index the queue': () => "CREATE INDEX ON job (kind, id) WHERE state = 'ready'" },
 };
 
-/** The same queue for clients that ask for SERIALIZABLE, whose claims may miss only locked rows. */
+/** In this theme the clients ask for SERIALIZABLE, so their claims may miss only locked rows. */
 export const STRICT_JOBS: Theme = { ...JOBS, name: 'strict-jobs', login: ASK_FOR_SERIALIZABLE };
