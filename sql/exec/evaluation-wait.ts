@@ -232,10 +232,7 @@ export function waitFor<T>(steps: Steps<T>, keep?: (result: T) => void): T {
     keep?.(first.value);
     return first.value;
   }
-  throw new EvaluationWait(function* (): Steps<void> {
-    const result = yield* resumed(steps, first.value);
-    keep?.(result);
-  });
+  throw new EvaluationWait(() => keepResult(resumed(steps, first.value), keep));
 }
 
 function recorded<T>(record: EvaluationRecord | undefined, evaluate: () => T): T {
@@ -246,4 +243,13 @@ function recorded<T>(record: EvaluationRecord | undefined, evaluate: () => T): T
   } finally {
     running = around;
   }
+}
+
+/** Passes the result of `steps` to `keep`. A generator closure in its place would create a prototype for each wait. */
+export function* keepResult<T>(
+  steps: Steps<T>,
+  keep: ((result: T) => void) | undefined,
+): Steps<void> {
+  const result = yield* steps;
+  keep?.(result);
 }

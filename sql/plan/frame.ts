@@ -11,16 +11,19 @@ import type { Row } from '../types/datum.ts';
 import type { Execution } from './execution.ts';
 import type { JoinValues } from './filters/join-values.ts';
 
+/** Every frame has all properties, because V8 is 25 times slower at adding one to a copy than at replacing one. */
 export interface Frame extends ScalarFrame {
   readonly execution: Execution;
   /** For a data-modifying CTE, the statement that reads its rows. */
-  readonly reader?: ChangeReader;
+  readonly reader: ChangeReader | undefined;
   /** Set for the nodes below a sort with a limit. */
-  readonly cutoff?: Cutoff;
+  readonly cutoff: Cutoff | undefined;
   /** The values of the joins above that narrow the reads of scans below. */
-  readonly joinValues?: readonly JoinValues[] | undefined;
+  readonly joinValues: readonly JoinValues[] | undefined;
   /** Set for the nodes below SKIP LOCKED. `keyColumns` identifies the scans whose rows may be skipped. */
-  readonly skipping?: { readonly keyColumns: readonly ColumnId[]; readonly reads: CandidateReads };
+  readonly skipping:
+    | { readonly keyColumns: readonly ColumnId[]; readonly reads: CandidateReads }
+    | undefined;
 }
 
 /** The cutoff of one execution of a sort (filters/cutoff.ts). */
@@ -48,11 +51,34 @@ export function lockOptionsOf(target: LockTarget, { execution }: Frame): LockOpt
 
 /** Returns the frame for a point plan, which has no subqueries and so needs no memo. */
 export function pointFrame(execution: Execution): Frame {
-  const { parameters, evalContext } = execution;
-  return { execution, parameters, ctx: evalContext, outer: NO_ROW, memo: NO_MEMO };
+  return newFrame(execution, execution.parameters, execution.evalContext, NO_ROW, NO_MEMO);
 }
 
 export function rootFrame(execution: Execution): Frame {
-  const { parameters, evalContext } = execution;
-  return { execution, parameters, ctx: evalContext, outer: NO_ROW, memo: new Map() };
+  return newFrame(execution, execution.parameters, execution.evalContext, NO_ROW, new Map());
+}
+
+/** Returns the frame for a subquery, which the plan nodes above it do not affect. */
+export function subqueryFrame({ execution, parameters, ctx, memo }: Frame, outer: Row): Frame {
+  return newFrame(execution, parameters, ctx, outer, memo);
+}
+
+function newFrame(
+  execution: Execution,
+  parameters: Frame['parameters'],
+  ctx: Frame['ctx'],
+  outer: Frame['outer'],
+  memo: Frame['memo'],
+): Frame {
+  return {
+    execution,
+    parameters,
+    ctx,
+    outer,
+    memo,
+    reader: undefined,
+    cutoff: undefined,
+    joinValues: undefined,
+    skipping: undefined,
+  };
 }

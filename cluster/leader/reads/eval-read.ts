@@ -54,7 +54,8 @@ export function takeSnapshotAndRead(
   const openedAt = isGather ? clock.reading() : undefined;
   const ts = openedAt ?? request.ts;
   return thenMaybe(replica.handle({ ...request, ts }, cancellation), (reply) => {
-    return isRead(reply) ? { ...reply, openedAt } : reply;
+    // V8 makes a new hidden class each time that a property is added after a spread.
+    return isRead(reply) ? Object.assign({}, reply, { openedAt }) : reply;
   });
 }
 

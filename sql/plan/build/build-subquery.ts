@@ -9,7 +9,12 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { resumed } from '../../../src/base/steps.ts';
 import type { ColumnId, Scalar, SubqueryScalar } from '../../algebra/scalar.ts';
 import type { EvaluationRecord } from '../../exec/evaluation-wait.ts';
-import { EvaluationWait, emptyWait, evaluationRecord } from '../../exec/evaluation-wait.ts';
+import {
+  EvaluationWait,
+  emptyWait,
+  evaluationRecord,
+  keepResult,
+} from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';
@@ -20,6 +25,7 @@ import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileColumn, compileScalar } from '../../compile/compile-scalar.ts';
 import { keyType, matchKeyFor } from './equi-keys.ts';
 import type { Frame } from '../frame.ts';
+import { subqueryFrame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { OuterColumns, RowEnv } from '../../compile/row-env.ts';
@@ -71,9 +77,8 @@ export function subplanFrames(
 ): (row: Row, frame: Frame) => Frame {
   const columns = outer.columns.map((column) => compileColumn(column, env));
   return (row, frame) => {
-    const { execution, parameters, ctx, memo } = frame;
     const values = columns.length === 0 ? NO_ROW : columns.map((column) => column(row, frame));
-    return { execution, parameters, ctx, outer: values, memo };
+    return subqueryFrame(frame, values);
   };
 }
 
@@ -231,9 +236,7 @@ function memoized<T>(
     const steps = run(subplan.node.open(inner), inner);
     const first = steps.next();
     if (first.done !== true) {
-      throw new EvaluationWait(function* (): Steps<void> {
-        keep(yield* resumed(steps, first.value));
-      });
+      throw new EvaluationWait(() => keepResult(resumed(steps, first.value), keep));
     }
     keep(first.value);
     if (hasDrawn) throw emptyWait();
@@ -259,10 +262,11 @@ function eachTime<T>(
     const known = frame.memo.get(subplan) as Result<T> | undefined;
     if (known !== undefined && known.record === record) return known.value;
     const inner = frameFor(row, frame);
-    throw new EvaluationWait(function* (): Steps<void> {
-      const value = yield* run(subplan.node.open(inner), inner);
-      frame.memo.set(subplan, { record, value });
-    });
+    throw new EvaluationWait(() =>
+      keepResult(run(subplan.node.open(inner), inner), (value) => {
+        frame.memo.set(subplan, { record, value });
+      }),
+    );
   };
 }
 

@@ -49,7 +49,7 @@ export class ExtentCursor implements EngineCursor {
     const { start, end } = headSpan(span);
     this.#isReverse = options.reverse === true;
     this.#loose = new Lookahead(
-      engine.loose.iterate(start, end, { ...options, snapshot: snapshot.loose }),
+      engine.loose.iterate(start, end, Object.assign({}, options, { snapshot: snapshot.loose })),
     );
     this.#blocks = new BlockRows(engine, snapshot, span, this.#isReverse);
     this.#packed = new Lookahead(this.#blocks);
