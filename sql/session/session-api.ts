@@ -302,8 +302,11 @@ export interface Applicant {
   isClaimProven(claim: string, proof: Uint8Array): boolean;
   /** The role's VALID UNTIL in Unix milliseconds. */
   readonly passwordExpiresMs: number | undefined;
-  /** Throws the `SqlError` with which opening a session would fail, apart from the connection limits. */
-  checkLogin(database: string, mustBeRole: boolean): void;
+  /**
+   * Returns the OID of the role that a session would act as. Throws the `SqlError` with which opening the session would
+   * fail, apart from the connection limits.
+   */
+  checkLogin(database: string, mustBeRole: boolean): number;
   /**
    * Whether the user may view the node's status. This requires a login role that is a superuser or a member of
    * `pg_monitor`.

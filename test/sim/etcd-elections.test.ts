@@ -70,7 +70,7 @@ describe("etcd's locks and elections", () => {
     const cancel = new AbortController();
     const outcomes: string[] = [];
     for (const lease of [14n, 13n, 12n, 11n, 10n]) {
-      const call = lease === 13n ? callBy('root', cancel) : ROOT;
+      const call = lease === 13n ? callBy(undefined, cancel) : ROOT;
       void Promise.resolve(etcd.at(1 + Number(lease % 3n)).lock({ name, lease }, call)).then(
         ({ key }) => outcomes.push(textOf(key)),
         (error: unknown) => outcomes.push((error as Error).message),

@@ -195,7 +195,9 @@ describe("etcd's keys", () => {
   it('checks privileges, also while a watch runs', async () => {
     const etcd = await EtcdSetting.start();
     await etcd.put(2, 'a', '1');
-    const ann = callBy('ann');
+    await etcd.sql('CREATE ROLE ann LOGIN');
+    const [oid = ''] = await etcd.sql("SELECT 'ann'::regrole::oid");
+    const ann = callBy(Number(oid.split(' ').at(-1)));
     const api = etcd.at(2);
     const allowed = async (): Promise<string> => {
       const calls = {
@@ -214,7 +216,7 @@ describe("etcd's keys", () => {
       return names.join();
     };
     const steps = [
-      ['CREATE ROLE ann LOGIN; GRANT INSERT, UPDATE ON coord.kv TO ann', ''],
+      ['GRANT INSERT, UPDATE ON coord.kv TO ann', ''],
       ['GRANT USAGE ON SCHEMA coord TO ann', 'put'],
       ['GRANT SELECT ON coord.kv TO ann', 'get,put,swap'],
       ['REVOKE CONNECT ON DATABASE quorate FROM PUBLIC', ''],
@@ -230,7 +232,6 @@ describe("etcd's keys", () => {
 
     const idle = await etcd.watch(2, watching('idle'), ann);
     const busy = await etcd.watch(2, watching('a'), ann);
-    // A name without a role would act as a superuser.
     expect(await etcd.sql('DROP OWNED BY ann', 'DROP ROLE ann')).toEqual([
       'DROP OWNED',
       'DROP ROLE',

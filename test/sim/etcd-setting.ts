@@ -1,5 +1,6 @@
 /** A test fixture: etcd's services on a simulated cluster, called without a socket. */
 import { expect } from 'vitest';
+import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
 import type { KeyEvent } from '../../sql/coord/keys/key-requests.ts';
 import type {
   EtcdCall,
@@ -15,8 +16,8 @@ import { must } from '../../src/base/assert.ts';
 import { pairOf, put, range, textOf } from '../support/etcd-requests.ts';
 import { Setting } from './setting.ts';
 
-export function callBy(user = 'root', abort = new AbortController()): EtcdCall {
-  return { user, signal: abort.signal };
+export function callBy(roleOid = BOOTSTRAP, abort = new AbortController()): EtcdCall {
+  return { roleOid, signal: abort.signal };
 }
 
 export const ROOT = callBy();
@@ -144,7 +145,7 @@ export class EtcdSetting {
   async watch(
     id: number,
     createRequest: WatchCreateRequest,
-    call = callBy(ROOT.user),
+    call = callBy(),
   ): Promise<WatchClient> {
     const client = new WatchClient(this.at(id), call);
     await this.settle(client.ask({ createRequest }));

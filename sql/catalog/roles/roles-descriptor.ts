@@ -15,6 +15,8 @@ export const ROLES_ID = 1260;
 
 /** OID of the bootstrap superuser, which owns every object that has no explicit owner. */
 export const BOOTSTRAP = 10;
+/** No role has this OID, so it has only the privileges of PUBLIC. */
+export const NO_ROLE = 0;
 
 export interface Role {
   readonly oid: number;

@@ -7,7 +7,7 @@ import type { KvClient, KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { run, type Steps } from '../../../src/base/steps.ts';
 import { databasesOf } from '../../catalog/roles/databases.ts';
-import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { NO_ROLE, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { CoordServices } from '../../coord/coord-services.ts';
 import type { CoordDatabase } from '../../coord/coord-tables.ts';
 import { DatabaseLeases } from '../../coord/leases/database-leases.ts';
@@ -32,8 +32,6 @@ import { deleteLeases, runInternal } from './internal-statements.ts';
 
 /** The roles are normally cached, and changes are announced. This check covers a start and a lost announcement. */
 const ROLES_CHECK_MS = 1000;
-/** No role has this OID, so it has only the privileges of PUBLIC. */
-const NO_ROLE = 0;
 
 export interface CoordServicePorts {
   readonly kv: KvClient;

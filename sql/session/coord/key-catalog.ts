@@ -6,8 +6,8 @@ import type { KvClient } from '../../../src/base/kv/kv-client.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { run, wait, type Steps } from '../../../src/base/steps.ts';
 import { relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
-import { ownedObject, privilegesOfRole, roleNamed } from '../../catalog/roles/role-privileges.ts';
-import { BOOTSTRAP, ROLES_ID, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { ownedObject, privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import { ROLES_ID, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';
 import { COORD } from '../../coord/coord-schema.ts';
@@ -29,7 +29,7 @@ export class KeyCatalogVersion {
   readonly generation: number;
   readonly tables: KeyTables;
   readonly #roles: RolesDescriptor;
-  readonly #users = new Map<string, KeyRole>();
+  readonly #users = new Map<number, KeyRole>();
 
   constructor(cache: CatalogCache, generation: number, tables: KeyTables, roles: RolesDescriptor) {
     this.cache = cache;
@@ -38,22 +38,20 @@ export class KeyCatalogVersion {
     this.#roles = roles;
   }
 
-  roleOf(user: string): KeyRole {
-    let role = this.#users.get(user);
+  roleOf(oid: number): KeyRole {
+    let role = this.#users.get(oid);
     if (role === undefined) {
       if (this.#users.size === USERS_MAX) this.#users.clear();
-      this.#users.set(user, (role = this.#describe(user)));
+      this.#users.set(oid, (role = this.#describe(oid)));
     }
     return role;
   }
 
-  #describe(user: string): KeyRole {
-    const role = roleNamed(this.#roles, user);
-    const oid = role?.oid ?? BOOTSTRAP;
-    if (role === undefined) return { oid, privileges: 'arwd' };
+  #describe(oid: number): KeyRole {
+    if (roleWithOid(this.#roles, oid)?.canLogin !== true) return { oid, privileges: undefined };
     const granted = privilegesOfRole(this.#roles, oid);
     const database = ownedObject(this.#roles, 'd', this.cache.database);
-    const mayConnect = role.canLogin && granted.privileges('d', database).includes('c');
+    const mayConnect = granted.privileges('d', database).includes('c');
     if (!mayConnect || !granted.canUse(COORD)) return { oid, privileges: undefined };
     const { table } = this.tables.keys;
     const onTable = relationPrivileges(granted, table);

@@ -11,7 +11,7 @@ import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import { ownedObject, privilegesOfRole, roleNamed } from '../../catalog/roles/role-privileges.ts';
 import type { Database, Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseNamed, databaseWithOid, rolesIn } from '../../catalog/roles/databases.ts';
 import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../../functions/system/databases.ts';
 import { newestById } from '../../catalog/store/txn-catalog.ts';
@@ -107,7 +107,8 @@ export function applicantOf(
     checkLogin(database, mustBeRole) {
       // Only a SQL client falls back from its own name to the first database.
       const { oid } = databaseFor(roles, { database, user: '' }, others);
-      requireLoginRights(rolesIn(roles, oid), { user, database, mustBeRole }, oid);
+      const login = { user, database, mustBeRole };
+      return requireLoginRights(rolesIn(roles, oid), login, oid)?.oid ?? BOOTSTRAP;
     },
     get mayMonitor() {
       return role?.canLogin === true && (role.isSuperuser || isMemberOf('pg_monitor'));

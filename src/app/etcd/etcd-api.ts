@@ -21,8 +21,8 @@ import type {
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 
 export interface EtcdCall {
-  /** The name of the authenticated user. As in SQL, a name without a role acts as a superuser. */
-  readonly user: string;
+  /** The role that logged in. The call has no privileges once that role is dropped. */
+  readonly roleOid: number;
   /** Aborted when the client cancels the call or disconnects. It is created on first use, because that is costly. */
   readonly signal: AbortSignal;
 }

@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import https from 'node:https';
 import tls from 'node:tls';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { roleWithOid } from '../../../sql/catalog/roles/role-privileges.ts';
+import type { RolesDescriptor } from '../../../sql/catalog/roles/roles-descriptor.ts';
 import type { IssuedPair } from '../../../src/app/host/certificates/issue-certificate.ts';
 import {
   issueAuthority,
@@ -30,13 +32,10 @@ beforeEach(async () => {
   const forClients = tls.createSecureContext({ ca, cert: own.certificate, key: own.key });
   wire = await WireServer.start({ forClients, own: new X509Certificate(own.certificate) });
   wire.handlers = {
-    leaseTimeToLive: (_, { user }) => ({
-      header,
-      id: 0n,
-      ttl: 0,
-      grantedTtl: 0,
-      keys: [Buffer.from(user)],
-    }),
+    leaseTimeToLive: (_, { roleOid }) => {
+      const role = roleWithOid(wire.local.sessions.rolesVersion() as RolesDescriptor, roleOid);
+      return { header, id: 0n, ttl: 0, grantedTtl: 0, keys: [Buffer.from(role?.name ?? '?')] };
+    },
     leaseKeepAlive: (responses) => ({
       onRequest: ({ id }) => void responses.send({ header, id, ttl: 1 }),
       onEnd: () => responses.end(),
@@ -118,19 +117,36 @@ it('lets a token expire, except for renewing leases', async () => {
 it.each([
   ["ALTER ROLE ann PASSWORD 'new'", INVALID_TOKEN, WRONG_PASSWORD],
   ['DROP ROLE ann', INVALID_TOKEN, WRONG_PASSWORD],
+  ['ALTER ROLE ann RENAME TO bob', INVALID_TOKEN, WRONG_PASSWORD],
   ['ALTER ROLE ann NOLOGIN', INVALID_TOKEN, WRONG_PASSWORD],
   ["ALTER ROLE ann VALID UNTIL '2001-01-01'", INVALID_TOKEN, WRONG_PASSWORD],
   ['REVOKE CONNECT ON DATABASE postgres FROM PUBLIC', DENIED, DENIED],
 ])('ends calls and streams after %s', async (change, ofCall, ofLogin) => {
   const token = await logIn();
   const stream = client.open('Lease/LeaseKeepAlive', { token });
+  const withheld = client.open('Lease/LeaseTimeToLive', { token });
   await wire.sql('CREATE ROLE unrelated');
   stream.send({});
   await stream.untilResponses(1);
   await wire.sql(change);
   stream.send({});
   expect(await stream.result).toMatchObject({ message: ofCall, responses: { length: 1 } });
+  withheld.send({});
+  withheld.raw.end();
+  expect(await withheld.result).toMatchObject({ message: ofCall, responses: [] });
   expect([await userOf(client, token), await logIn()]).toEqual([ofCall, ofLogin]);
+});
+
+it('refuses a call whose user name has passed to another role since its headers', async () => {
+  wire.useRules('hostssl all all all cert');
+  const { certificate: cert, key } = issueForClient(authority, 'ann', life);
+  const ann = wire.connect({ ca, cert, key });
+  const withheld = ann.open('Lease/LeaseTimeToLive');
+  expect(await userOf(ann)).toBe('ann');
+  await wire.sql('DROP ROLE ann; CREATE ROLE ann LOGIN SUPERUSER');
+  withheld.send({});
+  withheld.raw.end();
+  expect(await withheld.result).toMatchObject({ message: DENIED, responses: [] });
 });
 
 it('applies reloaded rules to tokens and idle streams', async () => {

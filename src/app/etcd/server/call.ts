@@ -5,11 +5,12 @@
  * A call counts against the limits until its handler has returned, even if the client has cancelled it. Otherwise a
  * client could start unlimited work by cancelling each call at once.
  */
+import { NO_ROLE } from '../../../../sql/catalog/roles/roles-descriptor.ts';
 import { ByteQueue } from '../../../base/collections/byte-queue.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { ExchangeHandler } from '../../../base/env/http.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Headed, RequestStream, ResponseStream, WatchResponse } from '../etcd-api.ts';
 import type { EtcdError } from '../etcd-error.ts';
 import { PartCount, malformed } from '../messages/message-type.ts';
@@ -48,7 +49,7 @@ export interface CallOptions {
 export abstract class Call
   implements ClientCall, OpenCall, ResponseStream<Headed>, ExchangeHandler
 {
-  user = '';
+  roleOid = NO_ROLE;
   slot = -1;
   readonly client: Client;
   readonly method: Method;
@@ -194,7 +195,7 @@ export abstract class Call
 
   readonly #onAdmitted = (grant: Grant): void => {
     this.#grant = grant;
-    this.user = grant.user;
+    this.roleOid = grant.roleOid;
     this.#requests = this.method.stream?.(this, this);
   };
 
@@ -253,7 +254,11 @@ export abstract class Call
     }
     const request = this.#request ?? implied;
     if (request === undefined) throw malformed('the call has no request');
-    this.#then(unary(request as never, this), (response) => {
+    // The request may arrive long after the headers, with which the call logged in.
+    const grant =
+      this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
+    const result = thenMaybe(grant, () => unary(request as never, this));
+    this.#then(result, (response) => {
       this.send(response);
       this.end();
     });

@@ -43,7 +43,7 @@ export interface Client {
 
 /** A successful login, and what it depends on. */
 export interface Grant {
-  readonly user: string;
+  readonly roleOid: number;
   readonly roles: object | undefined;
   readonly rules: AccessRules;
   readonly tokenExpiresMs: number;
@@ -83,16 +83,23 @@ export class EtcdLogin {
   }
 
   /**
-   * Repeats the login of a long call if the roles or the rules have changed. The call outlives the expiry of its token,
-   * and continues while the roles cannot be read.
+   * Repeats the login of a call if the roles or the rules have changed. The call outlives the expiry of its token, but
+   * fails if its user name now means another role.
    */
-  renew(client: Client, token: string, grant: Grant): Grant {
+  confirm(client: Client, token: string, grant: Grant): MaybePromise<Grant> {
     if (this.#isCurrent(grant)) return grant;
+    return thenMaybe(this.admit(client, token, true), (renewed) => {
+      if (renewed.roleOid !== grant.roleOid) throw etcdError('denied');
+      return renewed;
+    });
+  }
+
+  /** Like `confirm`, but a long call continues while the roles cannot be read. */
+  renew(client: Client, token: string, grant: Grant): Grant {
     try {
-      const renewed = this.admit(client, token, true);
-      if (isPromise(renewed)) abandon(renewed);
-      else if (renewed.user === grant.user) return renewed;
-      else throw etcdError('denied');
+      const renewed = this.confirm(client, token, grant);
+      if (!isPromise(renewed)) return renewed;
+      abandon(renewed);
     } catch (error) {
       if (!(error instanceof SqlError) || error.code !== SQLSTATE.CANNOT_CONNECT_NOW) throw error;
     }
@@ -199,8 +206,8 @@ export class EtcdLogin {
       throw this.#refuse(client, undefined, reason, 'noToken');
     }
     const mustBeRole = !(found.rule.method === 'trust' && this.#host.rules().areBuiltIn);
-    this.#requireLogin(client, found.user, mustBeRole, 'denied');
-    return this.#grantFor(found.user, Infinity, undefined);
+    const roleOid = this.#requireLogin(client, found.user, mustBeRole, 'denied');
+    return this.#grantFor(roleOid, Infinity, undefined);
   }
 
   #verifyToken(client: Client, token: string): Grant {
@@ -212,13 +219,13 @@ export class EtcdLogin {
       throw this.#refuse(client, undefined, reason, 'invalidToken');
     }
     this.#requireRule(client, user);
-    this.#requireLogin(client, user, true, 'invalidToken');
-    return this.#grantFor(user, Number(expiresS) * 1000, applicant.passwordExpiresMs);
+    const roleOid = this.#requireLogin(client, user, true, 'invalidToken');
+    return this.#grantFor(roleOid, Number(expiresS) * 1000, applicant.passwordExpiresMs);
   }
 
-  #grantFor(user: string, tokenExpiresMs: number, passwordExpiresMs: number | undefined): Grant {
+  #grantFor(roleOid: number, tokenExpiresMs: number, passwordExpiresMs: number | undefined): Grant {
     const roles = this.#options.rolesVersion();
-    return { user, roles, rules: this.#host.rules(), tokenExpiresMs, passwordExpiresMs };
+    return { roleOid, roles, rules: this.#host.rules(), tokenExpiresMs, passwordExpiresMs };
   }
 
   /** Returns the user that the client's certificate names, or else the default user, if that user needs no password. */
@@ -258,10 +265,10 @@ export class EtcdLogin {
     throw this.#refuse(client, user, reason, 'denied');
   }
 
-  /** `ifNoLogin` is the error for a role that is missing or may not log in. */
-  #requireLogin(client: Client, user: string, mustBeRole: boolean, ifNoLogin: ErrorName): void {
+  /** Returns the OID of the user's role. `ifNoLogin` is the error for a role that is missing or may not log in. */
+  #requireLogin(client: Client, user: string, mustBeRole: boolean, ifNoLogin: ErrorName): number {
     try {
-      this.#applicant(user).checkLogin(this.#options.database, mustBeRole);
+      return this.#applicant(user).checkLogin(this.#options.database, mustBeRole);
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
       const isOfRole = error.code === SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION;

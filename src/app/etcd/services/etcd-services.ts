@@ -66,38 +66,32 @@ export class EtcdServices implements EtcdApi {
   readonly txn: EtcdApi['txn'] = (request, call) => this.#kv.txn(request, call);
   readonly compact: EtcdApi['compact'] = ({ revision }, call) => this.#kv.compact(revision, call);
   readonly watch: EtcdApi['watch'] = (responses, call) =>
-    new WatchStream(this.#host, this.#watches, responses, this.#host.pin(call));
+    new WatchStream(this.#host, this.#watches, responses, call);
 
   readonly leaseGrant: EtcdApi['leaseGrant'] = (request, call) => this.#leases.grant(request, call);
   readonly leaseRevoke: EtcdApi['leaseRevoke'] = (request, call) =>
     this.#leases.revoke(request, call);
   readonly leaseKeepAlive: EtcdApi['leaseKeepAlive'] = (responses, call) =>
-    this.#leases.keepAlive(responses, this.#host.pin(call));
+    this.#leases.keepAlive(responses, call);
   readonly leaseTimeToLive: EtcdApi['leaseTimeToLive'] = ({ id, keys }, call) =>
     this.#leases.timeToLive(id, keys, call);
   readonly leaseLeases: EtcdApi['leaseLeases'] = (_, call) => this.#leases.list(call);
 
   readonly lock: EtcdApi['lock'] = async ({ name, lease }, call) => {
-    const { header, leader } = await this.#elections.campaign(
-      { name, lease },
-      this.#host.pin(call),
-    );
+    const { header, leader } = await this.#elections.campaign({ name, lease }, call);
     return { header, key: leader.key };
   };
   readonly unlock: EtcdApi['unlock'] = ({ key }, call) => this.#elections.unlock(key, call);
   readonly campaign: EtcdApi['campaign'] = (request, call) =>
-    this.#elections.campaign(request, this.#host.pin(call));
+    this.#elections.campaign(request, call);
   readonly proclaim: EtcdApi['proclaim'] = ({ leader, value }, call) =>
     this.#elections.proclaim(leader, value, call);
   readonly leader: EtcdApi['leader'] = ({ name }, call) => this.#elections.leader(name, call);
   readonly resign: EtcdApi['resign'] = ({ leader }, call) => this.#elections.resign(leader, call);
-  readonly observe: EtcdApi['observe'] = (responses, call) => {
-    const caller = this.#host.pin(call);
-    return {
-      onRequest: ({ name }) => this.#elections.observe(name, responses, caller),
-      onEnd: () => undefined,
-    };
-  };
+  readonly observe: EtcdApi['observe'] = (responses, call) => ({
+    onRequest: ({ name }) => this.#elections.observe(name, responses, call),
+    onEnd: () => undefined,
+  });
 
   readonly status: EtcdApi['status'] = () => this.#status();
 

@@ -18,7 +18,7 @@ import type {
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
-import { abandon, isPromise, thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { EtcdCall } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
@@ -37,10 +37,7 @@ export interface KeyStore {
   readonly feed: SharedFeed<KeyChange>;
 }
 
-export interface Caller extends EtcdCall {
-  /** Present in a long call, which must not become a superuser's if its role is dropped or renamed. */
-  readonly pinned?: { oid: number | undefined } | undefined;
-}
+export type Caller = EtcdCall;
 
 export interface StoreHostPorts {
   readonly env: Env;
@@ -99,12 +96,6 @@ export class StoreHost {
     this.#timer?.cancel();
     this.#stopping.abort();
     this.#opened?.store.feed.close();
-  }
-
-  pin(call: EtcdCall): Caller {
-    const caller = { user: call.user, signal: call.signal, pinned: { oid: undefined } };
-    abandon(this.call(caller, '', () => undefined));
-    return caller;
   }
 
   /** Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change. */
@@ -225,11 +216,10 @@ export class StoreHost {
   }
 }
 
-function admit(version: KeyCatalogVersion, { user, pinned }: Caller, needed: string): KeyRole {
-  const role = version.roleOf(user);
-  const { oid, privileges } = role;
-  if (privileges === undefined || (pinned !== undefined && (pinned.oid ??= oid) !== oid))
-    throw permissionDenied();
+function admit(version: KeyCatalogVersion, { roleOid }: Caller, needed: string): KeyRole {
+  const role = version.roleOf(roleOid);
+  const { privileges } = role;
+  if (privileges === undefined) throw permissionDenied();
   for (const letter of needed) if (!privileges.includes(letter)) throw permissionDenied();
   return role;
 }

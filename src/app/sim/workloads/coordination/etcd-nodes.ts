@@ -1,4 +1,5 @@
 /** Runs etcd's services on every simulated node, and calls them without a socket. */
+import { BOOTSTRAP } from '../../../../../sql/catalog/roles/roles-descriptor.ts';
 import { KvError } from '../../../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../../../base/maybe-promise.ts';
 import type { EtcdApi, EtcdCall } from '../../../etcd/etcd-api.ts';
@@ -41,7 +42,7 @@ export class EtcdNodes {
     if (api === undefined) return;
     await NodeVisit.run(cluster.world, cluster.at(node), (visit) =>
       work(async (call, refusals = []) => {
-        const caller = { user: 'quorate', signal: visit.signal };
+        const caller = { roleOid: BOOTSTRAP, signal: visit.signal };
         try {
           return { kind: 'ok', value: await visit.call(async () => call(api, caller)) };
         } catch (error) {
