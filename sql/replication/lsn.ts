@@ -13,7 +13,6 @@ import {
 /** The positions within one timestamp. The gaps absorb clients that acknowledge `lsn + 1`. */
 export const LSN_OFFSET = {
   begin: 1,
-  firstRow: 2,
   /** The commit record. A position above it confirms the transaction. */
   commit: 1010,
   /** The end of the transaction, and the position of a resolved timestamp or a snapshot. */
@@ -21,7 +20,10 @@ export const LSN_OFFSET = {
 } as const;
 
 const OFFSETS = 1024;
-const ROW_OFFSETS = 1000;
+/** The offset of a transaction's 1,000th change, which is the last one with an offset of its own. */
+const LAST_OWN_OFFSET = 1001;
+/** A transaction can delete a key and then give it to another row, so each kind of change has its own shared offset. */
+const SHARED_OFFSETS = { truncate: 1002, delete: 1002, update: 1004, insert: 1006 } as const;
 /** The number of timestamps whose LSNs share their upper 32 bits. */
 const TICKS_PER_HALF = 2 ** 32 / OFFSETS;
 /** PostgreSQL reserves the lower transaction ids. */
@@ -48,11 +50,26 @@ export function lsnLow(ts: Timestamp, offset: number): number {
 }
 
 /**
- * Returns the offset of a transaction's row number `index`. Offsets wrap instead of stopping at the last one. A consumer
- * that resumes after the first match of its last LSN then repeats rows, and never skips any.
+ * Returns the offset of the change that follows the one at `previous`. Offsets never fall. After the first 1,000
+ * changes, the remaining ones of each kind share an offset.
+ *
+ * `resumedAt` is the offset within this transaction at which the consumer has started the stream. A consumer such as
+ * Debezium skips all changes with that LSN, although it may have processed only some. So that LSN is not shared again.
  */
-export function rowOffset(index: number): number {
-  return LSN_OFFSET.firstRow + (index % ROW_OFFSETS);
+export function nextOffset(
+  previous: number,
+  kind: keyof typeof SHARED_OFFSETS,
+  resumedAt: number | undefined,
+): number {
+  if (previous < LAST_OWN_OFFSET) return previous + 1;
+  const shared = SHARED_OFFSETS[kind];
+  return Math.max(previous, shared === resumedAt ? shared + 1 : shared);
+}
+
+/** Returns the offset of `lsn`, or undefined if it belongs to another timestamp. */
+export function offsetWithin(ts: Timestamp, lsn: bigint): number | undefined {
+  const offset = lsn - lsnOf(ts, 0);
+  return offset >= 0n && offset < OFFSETS ? Number(offset) : undefined;
 }
 
 /** Returns the low 32 bits of the commit's millisecond. Transactions of one millisecond therefore share their id. */

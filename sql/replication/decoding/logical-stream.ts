@@ -2,8 +2,9 @@
  * The decoder of a replication slot: it turns the commits of a database into the messages of an output plugin.
  *
  * The messages of a transaction depend only on its commit, the catalog as of that commit, and the consumer's options.
- * A stream that resumes at any node therefore repeats the same bytes (SLOT-1). The only exception is that each stream
- * describes a table before its first change. Transactions without a change to send are left out.
+ * A stream that resumes at any node therefore repeats the same bytes (SLOT-1), except that each stream describes a
+ * table before its first change, and avoids the shared LSN at which it resumes. Transactions without a change to send
+ * are left out.
  */
 import { must } from '../../../src/base/assert.ts';
 import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
@@ -21,7 +22,7 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DatabaseFeed, readDescriptors, type DatabaseBatch } from '../../feed/database-feed.ts';
 import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
-import { formatLsn, LSN_OFFSET, lsnOf, rowOffset } from '../lsn.ts';
+import { formatLsn, LSN_OFFSET, lsnOf, nextOffset, offsetWithin } from '../lsn.ts';
 import { Pgoutput } from './pgoutput.ts';
 import { Output, type Plugin, type PluginHost } from './plugin.ts';
 import { withFullIdentity, type RelationChange } from './relation.ts';
@@ -60,9 +61,11 @@ export class LogicalStream {
   readonly #plugin: Plugin;
   readonly #batches = this.#run();
   #feed: DatabaseFeed<LazyRoute> | undefined;
-  /** The transaction that the plugin has begun, and the number of its changes so far. */
+  /** The transaction that the plugin has begun, and the LSN offset of its last message. */
   #openTs: Timestamp | undefined;
-  #changeCount = 0;
+  #offset: number = LSN_OFFSET.begin;
+  /** The offset of the consumer's starting position, if that lies within the open transaction. */
+  #resumedAt: number | undefined;
   /** The transaction that is being decoded. All earlier ones are complete in the output. */
   #currentTs = TS_ZERO;
   /** The truncates of the current transaction. Foreign keys require them to be sent in one message. */
@@ -171,12 +174,12 @@ export class LogicalStream {
       if (this.#openTs !== ts) this.#commit();
       this.#currentTs = ts;
       if (kind === 'truncate') this.#truncates.push(change);
-      else this.#send(ts, feed.routeOf(table.id).get().changeOf(kind, change));
+      else this.#send(ts, kind, feed.routeOf(table.id).get().changeOf(kind, change));
       if (this.#isFull()) yield this.#out.take(justBefore(ts));
     }
     if ((this.#truncates[0]?.ts ?? TS_MAX) <= resolved) yield* this.#sendTruncates();
     if ((this.#openTs ?? TS_MAX) <= resolved) this.#commit();
-    else if (isBroken('SLOT-1')) this.#changeCount = 0;
+    else if (isBroken('SLOT-1')) this.#offset = LSN_OFFSET.begin;
     yield this.#out.take(resolved);
   }
 
@@ -192,18 +195,21 @@ export class LogicalStream {
     return this.#out.writer.length >= bulkSizes.feedBatchBytes;
   }
 
-  #send(ts: Timestamp, change: RelationChange | undefined): void {
-    if (change !== undefined) this.#plugin.change(ts, this.#nextOffset(ts), change);
+  /** `kind` determines the change's place in the transaction. A row filter may have given `change` another kind. */
+  #send(ts: Timestamp, kind: RowChange['kind'], change: RelationChange | undefined): void {
+    if (change !== undefined) this.#plugin.change(ts, this.#nextOffset(ts, kind), change);
   }
 
   /** Begins the transaction if this is its first change. */
-  #nextOffset(ts: Timestamp): number {
+  #nextOffset(ts: Timestamp, kind: RowChange['kind']): number {
     if (this.#openTs === undefined) {
       this.#plugin.begin(ts);
       this.#openTs = ts;
-      this.#changeCount = 0;
+      this.#offset = LSN_OFFSET.begin;
+      const { requested } = this.#options;
+      this.#resumedAt = requested === undefined ? undefined : offsetWithin(ts, requested);
     }
-    return rowOffset(this.#changeCount++);
+    return (this.#offset = nextOffset(this.#offset, kind, this.#resumedAt));
   }
 
   #commit(): void {
@@ -229,7 +235,8 @@ export class LogicalStream {
     );
     const { ts } = must(all[0]).change;
     const relations = sent.map(({ route }) => route.relation);
-    if (relations.length > 0) this.#plugin.truncate(ts, this.#nextOffset(ts), relations);
+    if (relations.length > 0)
+      this.#plugin.truncate(ts, this.#nextOffset(ts, 'truncate'), relations);
     const truncated = new Set(sent.map(({ as }) => as));
     for (const { change, route, as } of all) {
       if (truncated.has(as) || isPartitioned(change.table) || !canReload(route.publishing))
@@ -256,7 +263,7 @@ export class LogicalStream {
         const change = route.changeOf('delete', { ...truncate, old: readRow(row) });
         if (change === undefined) continue;
         const [relation, oldRelation] = [change.relation, change.oldRelation];
-        this.#send(ts, {
+        this.#send(ts, 'delete', {
           ...change,
           relation: withFullIdentity(relation),
           oldRelation: withFullIdentity(oldRelation),

@@ -27,6 +27,8 @@ export interface LogicalStreamOptions {
   readonly options: PluginOptions;
   /** The stream begins with the first commit above this timestamp. It must be published, and protected from GC. */
   readonly after: Timestamp;
+  /** The position that the consumer has given to `START_REPLICATION`. */
+  readonly requested?: bigint | undefined;
   /** The consumer's settings for printing values. */
   readonly format: FormatContext;
   /** The encoding of the values in pgoutput's messages. The other plugins write UTF-8, as in PostgreSQL. */

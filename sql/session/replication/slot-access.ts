@@ -27,7 +27,7 @@ export function requireReplicationRole(
 export function openDecoder(
   ctx: Pick<SessionContext, 'settings' | 'shared' | 'warn'>,
   { name, database, plugin }: SlotDefinition,
-  request: Pick<LogicalStreamOptions, 'after' | 'options' | 'signal'>,
+  request: Pick<LogicalStreamOptions, 'after' | 'requested' | 'options' | 'signal'>,
 ): Promise<LogicalStream> {
   const { format, encoding } = ctx.settings.config;
   return LogicalStream.open(ctx.shared, {

@@ -39,7 +39,8 @@ export async function startReplication(
     stopOnAbort(sender, ctx.closing, terminated);
     let decoder;
     try {
-      decoder = await openDecoder(ctx, slot, { after: progress.resolved, options, signal });
+      const request = { after: progress.resolved, requested: position, options, signal };
+      decoder = await openDecoder(ctx, slot, request);
       decoder.resolveSoon(startedTs);
       ctx.slots.sender = { slotId: slot.id, stream: sender };
       await sender.run(decoder);

@@ -50,7 +50,7 @@ async function setUp(schema: string) {
   const sql = (text: string) => linesOf(session, text);
   await sql(schema);
   const warnings: string[] = [];
-  const open = (after: Timestamp, plugin: PluginName, options: object) =>
+  const open = (after: Timestamp, plugin: PluginName, options: object, requested?: bigint) =>
     LogicalStream.open(
       { kv, env, scratch: new MemoryScratch() },
       {
@@ -58,6 +58,7 @@ async function setUp(schema: string) {
         plugin,
         options: Object.entries(options),
         after,
+        requested,
         format: DEFAULT_FORMAT,
         encoding: UTF8,
         builtIns: initialSnapshot,
@@ -65,8 +66,13 @@ async function setUp(schema: string) {
         signal: new AbortController().signal,
       },
     );
-  const read = async (after: Timestamp, plugin: PluginName, options: object) => {
-    const stream = await open(after, plugin, options);
+  const read = async (
+    after: Timestamp,
+    plugin: PluginName,
+    options: object,
+    requested?: bigint,
+  ) => {
+    const stream = await open(after, plugin, options, requested);
     const all = [];
     for (let resolved = after; resolved < kv.now();) {
       const batch = await stream.next();
@@ -105,6 +111,33 @@ describe('LSNs', () => {
     expect(confirmed).toEqual([-1, -1, 0, 0, 0]);
     expect(confirmedBy(0n)).toBe(0);
     expect((BigInt(lsnHigh(ts)) << 32n) + BigInt(lsnLow(ts, 7))).toBe(lsnOf(ts, 7));
+  });
+
+  it('never fall in a large transaction, and avoid the shared one at which a stream resumes', async () => {
+    const { kv, sql, read } = await setUp(
+      `CREATE TABLE u (id int PRIMARY KEY, place int UNIQUE); INSERT INTO u SELECT g, g FROM generate_series(1, 1005) g;
+       CREATE TABLE w (id int PRIMARY KEY, n int); INSERT INTO w VALUES (1, 1), (2, 2)`,
+    );
+    const after = kv.now();
+    await sql('UPDATE u SET place = -place; UPDATE w SET n = 0');
+    const messages = await read(after, 'test_decoding', {});
+    const offsets = messages.map(({ offset }) => offset);
+    const own = Array.from({ length: 1001 }, (_, i) => i + 1);
+    const repeated = (count: number, offset: number) => new Array<number>(count).fill(offset);
+    expect(offsets).toEqual([
+      ...own,
+      ...repeated(5, 1002),
+      1004,
+      1004,
+      ...repeated(1005, 1006),
+      1016,
+    ]);
+    for (const shared of [1002, 1004, 1006]) {
+      const resumed = await read(after, 'test_decoding', {}, lsnOf(messages[0]!.ts, shared));
+      expect(resumed.map(({ offset }) => offset)).toEqual(
+        offsets.map((offset) => (offset === shared ? shared + 1 : offset)),
+      );
+    }
   });
 });
 
