@@ -3,14 +3,15 @@
  * PostgreSQL, but almost all have no effect here (`check_function_bodies` is an exception). A non-default value is
  * rejected if it would change query results.
  */
-import type { SettingDefinition } from './setting-kinds.ts';
+import type { BaseUnit, SettingDefinition } from './setting-kinds.ts';
 import {
   bool,
-  bytes,
+  countOf,
+  durationMs,
   enumerated,
   fixed,
   integer,
-  milliseconds,
+  measured,
   real,
   text,
 } from './setting-kinds.ts';
@@ -66,7 +67,6 @@ const OFF = [
 ];
 
 const INTEGERS: readonly (readonly [name: string, value: number, min: number, max?: number])[] = [
-  ['backend_flush_after', 0, 0, 256],
   ['commit_delay', 0, 0, 100000],
   ['commit_siblings', 5, 0, 1000],
   ['default_statistics_target', 100, 1, 10000],
@@ -78,16 +78,10 @@ const INTEGERS: readonly (readonly [name: string, value: number, min: number, ma
   ['geqo_threshold', 12, 2],
   ['gin_fuzzy_search_limit', 0, 0],
   ['join_collapse_limit', 8, 1],
-  ['log_min_duration_sample', -1, -1],
-  ['log_min_duration_statement', -1, -1],
-  ['log_parameter_max_length', -1, -1],
-  ['log_parameter_max_length_on_error', 0, -1],
-  ['log_temp_files', -1, -1],
   ['maintenance_io_concurrency', 10, 0, 1000],
   ['max_parallel_maintenance_workers', 2, 0, 1024],
   ['max_parallel_workers', 8, 0, 1024],
   ['ssl_renegotiation_limit', 0, 0, 0],
-  ['temp_file_limit', -1, -1],
   ['vacuum_cost_limit', 200, 1, 10000],
   ['vacuum_cost_page_dirty', 20, 0, 10000],
   ['vacuum_cost_page_hit', 1, 0, 10000],
@@ -98,6 +92,27 @@ const INTEGERS: readonly (readonly [name: string, value: number, min: number, ma
   ['vacuum_multixact_failsafe_age', 1600000000, 0, 2100000000],
   ['vacuum_multixact_freeze_min_age', 5000000, 0, 1000000000],
   ['vacuum_multixact_freeze_table_age', 150000000, 0, 2000000000],
+];
+
+const MEASURED: readonly Parameters<typeof measured>[] = [
+  ['backend_flush_after', '0', '8kB', 0, 256],
+  ['deadlock_timeout', '1s', 'ms'],
+  ['effective_cache_size', '4GB', '8kB'],
+  ['gin_pending_list_limit', '4MB', 'kB'],
+  ['log_min_duration_sample', '-1', 'ms', -1],
+  ['log_min_duration_statement', '-1', 'ms', -1],
+  ['log_parameter_max_length', '-1', 'B', -1],
+  ['log_parameter_max_length_on_error', '0', 'B', -1],
+  ['log_temp_files', '-1', 'kB', -1],
+  ['logical_decoding_work_mem', '64MB', 'kB'],
+  ['maintenance_work_mem', '64MB', 'kB', 1024],
+  ['max_stack_depth', '2MB', 'kB'],
+  ['min_parallel_index_scan_size', '512kB', '8kB'],
+  ['min_parallel_table_scan_size', '8MB', '8kB'],
+  ['temp_buffers', '8MB', '8kB'],
+  ['temp_file_limit', '-1', 'kB', -1],
+  ['wal_sender_timeout', '1min', 'ms'],
+  ['wal_skip_threshold', '2MB', 'kB'],
 ];
 
 const REALS: readonly (readonly [name: string, value: string, min: number, max?: number])[] = [
@@ -157,13 +172,27 @@ const ENUMERATED: readonly (readonly [name: string, value: string, values: reado
 /**
  * Defines a TCP setting that cannot be changed per connection. The value 0 is accepted and selects the system's value.
  */
-function fixedTcpSetting(name: string, value: string): SettingDefinition {
+function fixedTcpSetting(name: string, value: string, unit?: BaseUnit): SettingDefinition {
   const kind = integer(name, value, 0, INT_MAX);
   const parse: SettingDefinition['parse'] = (text, ...rest) => {
-    const wanted = kind.parse(text, ...rest);
+    const wanted = kind.parse(
+      unit === undefined ? text : String(countOf(name, text, unit)),
+      ...rest,
+    );
     return wanted === '0' ? value : wanted;
   };
   return fixed(name, value, { ...kind, parse });
+}
+
+/** Defines a duration that keeps fractions of a millisecond. */
+function fractionalDuration(name: string): SettingDefinition {
+  const kind = measured(name, '0', 'ms');
+  const parse: SettingDefinition['parse'] = (text, ...rest) => {
+    const rounded = kind.parse(text, ...rest);
+    const micros = Math.round(durationMs(text) * 1000);
+    return micros > 0 && micros % 1000 !== 0 ? `${micros}us` : rounded;
+  };
+  return { ...kind, parse };
 }
 
 export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
@@ -172,22 +201,8 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   ...INTEGERS.map(([name, value, min, max = INT_MAX]) => integer(name, String(value), min, max)),
   ...REALS.map(([name, value, min, max]) => real(name, value, min, max)),
   ...ENUMERATED.map(([name, value, values]) => enumerated(name, value, values)),
-  ...[
-    ['deadlock_timeout', '1s'],
-    ['vacuum_cost_delay', '0'],
-    ['wal_sender_timeout', '1min'],
-  ].map(([name = '', value]) => milliseconds(name, value)),
-  ...[
-    ['effective_cache_size', '4GB'],
-    ['gin_pending_list_limit', '4MB'],
-    ['logical_decoding_work_mem', '64MB'],
-    ['max_stack_depth', '2MB'],
-    ['min_parallel_index_scan_size', '512kB'],
-    ['min_parallel_table_scan_size', '8MB'],
-    ['temp_buffers', '8MB'],
-    ['wal_skip_threshold', '2MB'],
-  ].map(([name = '', value = '']) => bytes(name, value)),
-  bytes('maintenance_work_mem', '64MB', 1024),
+  ...MEASURED.map((setting) => measured(...setting)),
+  fractionalDuration('vacuum_cost_delay'),
   ...[
     ['default_tablespace', ''],
     ['lc_messages', 'C'],
@@ -205,7 +220,7 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),
   fixed('transform_null_equals', 'off'),
   // These match the values that src/base/env/node/net/tcp-sockets.ts uses for all connections.
-  fixedTcpSetting('tcp_keepalives_idle', '60'),
-  fixedTcpSetting('tcp_keepalives_interval', '1'),
+  fixedTcpSetting('tcp_keepalives_idle', '60', 's'),
+  fixedTcpSetting('tcp_keepalives_interval', '1', 's'),
   fixedTcpSetting('tcp_keepalives_count', '10'),
 ];

@@ -1,6 +1,8 @@
 /** The types of settings: the values that each accepts, and the canonical form in which they are stored and shown. */
+import { must } from '../../../src/base/assert.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { roundHalfEven } from '../../types/numeric/rounding.ts';
 
 export interface SettingDefinition {
   /** The name as SHOW and ParameterStatus spell it. */
@@ -17,31 +19,43 @@ export interface SettingDefinition {
 
 const TRUE_WORDS = new Set(['on', 'true', 'yes', '1', 't', 'y', 'tr', 'tru', 'ye']);
 const FALSE_WORDS = new Set(['off', 'false', 'no', '0', 'f', 'n', 'of', 'fa', 'fal', 'fals']);
-const MS_UNITS = new Map([
-  ['us', 0.001],
-  ['ms', 1],
-  ['s', 1000],
-  ['min', 60000],
-  ['h', 3600000],
-  ['d', 86400000],
-]);
-const BYTE_UNITS = new Map([
-  ['b', 1],
-  ['kb', 1024],
-  ['mb', 1024 ** 2],
-  ['gb', 1024 ** 3],
-  ['tb', 1024 ** 4],
-]);
 const INT_MAX = 2 ** 31 - 1;
-const STARTS_WITH_NUMBER = /^\s*[+-]?\d/;
+const STARTS_WITH_NUMBER = /^\s*[+-]?\.?\d/;
+
+/** The units of one dimension with their factors, from the largest to the smallest. */
+interface Units {
+  readonly factors: readonly (readonly [name: string, factor: number])[];
+  readonly hint: string;
+}
+
+const TIME: Units = {
+  factors: Object.entries({ d: 86400000, h: 3600000, min: 60000, s: 1000, ms: 1, us: 0.001 }),
+  hint: 'Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".',
+};
+const MEMORY: Units = {
+  factors: Object.entries({ TB: 1024 ** 4, GB: 1024 ** 3, MB: 1024 ** 2, kB: 1024, B: 1 }),
+  hint: 'Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".',
+};
+
+/** The units in which settings count. A number without a unit is in its setting's base unit. */
+const BASE_UNITS = {
+  ms: [TIME, 1],
+  s: [TIME, 1000],
+  B: [MEMORY, 1],
+  kB: [MEMORY, 1024],
+  '8kB': [MEMORY, 8192],
+} as const;
+
+export type BaseUnit = keyof typeof BASE_UNITS;
+
 /** Converts a canonical duration, such as `30s` or `0`, to milliseconds. */
 export function durationMs(value: string): number {
-  return quantity(value, MS_UNITS, 'ms') ?? 0;
+  return quantity(value, TIME, 1) ?? 0;
 }
 
 /** Converts a canonical size, such as `256MB`, to bytes. */
 export function sizeBytes(value: string): number {
-  return quantity(value, BYTE_UNITS, 'kb') ?? 0;
+  return quantity(value, MEMORY, 1024) ?? 0;
 }
 
 export function readOnly(
@@ -124,86 +138,65 @@ export function fixed(name: string, value: string, kind = bool(name, value)): Se
   };
 }
 
-function inRange(name: string, value: number, min: number, max: number): number {
+function inRange(name: string, value: number, min: number, max: number, unit = ''): number {
   if (value >= min && value <= max) return value;
   const upper = max === Infinity ? '1.79769e+308' : max;
   throw new SqlError(
     SQLSTATE.INVALID_PARAMETER_VALUE,
-    `${value} is outside the valid range for parameter "${name}" (${min} .. ${upper})`,
+    `${`${value} ${unit}`.trim()} is outside the valid range for parameter "${name}" (${min} .. ${upper})`,
   );
 }
 
+/** Defines a duration or a size, which is rounded to a whole number of `unit`. `min` and `max` are in that unit. */
+export function measured(
+  name: string,
+  defaultValue: string,
+  unit: BaseUnit,
+  min = 0,
+  max = INT_MAX,
+): SettingDefinition {
+  const [units, base] = BASE_UNITS[unit];
+  return {
+    name,
+    defaultValue,
+    parse: (value) => {
+      const count = inRange(
+        name,
+        countOf(name, value, unit, Math.max(max, INT_MAX)),
+        min,
+        max,
+        unit,
+      );
+      if (count <= 0) return String(count);
+      const [shown, factor] = must(units.factors.find(([, each]) => (count * base) % each === 0));
+      return `${(count * base) / factor}${shown}`;
+    },
+  };
+}
+
+/** Converts a value such as `1min` to the nearest whole number of `unit`. A tie goes to the even number. */
+export function countOf(name: string, value: string, unit: BaseUnit, limit = INT_MAX): number {
+  const [units, base] = BASE_UNITS[unit];
+  const amount = quantity(value, units, base);
+  if (amount === undefined)
+    throw invalidValue(name, value, STARTS_WITH_NUMBER.test(value) ? units.hint : undefined);
+  const count = roundHalfEven(amount / base);
+  if (Math.abs(count) > limit) throw invalidValue(name, value, 'Value exceeds integer range.');
+  return count;
+}
+
 export function milliseconds(name: string, defaultValue = '0'): SettingDefinition {
-  return {
-    name,
-    defaultValue,
-    parse: (value) => {
-      const ms = quantity(value, MS_UNITS, 'ms');
-      if (ms === undefined) {
-        const hint = 'Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".';
-        throw invalidValue(name, value, STARTS_WITH_NUMBER.test(value) ? hint : undefined);
-      }
-      if (ms > INT_MAX) throw invalidValue(name, value, 'Value exceeds integer range.');
-      if (ms < 0) {
-        throw new SqlError(
-          SQLSTATE.INVALID_PARAMETER_VALUE,
-          `${ms} ms is outside the valid range for parameter "${name}" (0 .. ${INT_MAX})`,
-        );
-      }
-      return showQuantity(Math.round(ms), [
-        ['d', 86400000],
-        ['h', 3600000],
-        ['min', 60000],
-        ['s', 1000],
-        ['ms', 1],
-      ]);
-    },
-  };
+  return measured(name, defaultValue, 'ms');
 }
 
-export function bytes(name: string, defaultValue: string, minKb = 0): SettingDefinition {
-  return {
-    name,
-    defaultValue,
-    parse: (value) => {
-      const size = quantity(value, BYTE_UNITS, 'kb');
-      if (size === undefined) {
-        const hint = 'Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".';
-        throw invalidValue(name, value, STARTS_WITH_NUMBER.test(value) ? hint : undefined);
-      }
-      if (size < minKb * 1024) {
-        throw new SqlError(
-          SQLSTATE.INVALID_PARAMETER_VALUE,
-          `${Math.round(size / 1024)} kB is outside the valid range for parameter "${name}" (${minKb} .. ${INT_MAX})`,
-        );
-      }
-      return showQuantity(Math.round(size), [
-        ['TB', 1024 ** 4],
-        ['GB', 1024 ** 3],
-        ['MB', 1024 ** 2],
-        ['kB', 1024],
-        ['B', 1],
-      ]);
-    },
-  };
-}
-
-function quantity(
-  value: string,
-  units: ReadonlyMap<string, number>,
-  defaultUnit: string,
-): number | undefined {
-  const match = /^\s*([+-]?\d+(?:\.\d+)?)\s*([a-z]*)\s*$/i.exec(value);
-  const factor = units.get((match?.[2] ?? '').toLowerCase() || defaultUnit);
-  return match === null || factor === undefined ? undefined : Number(match[1]) * factor;
-}
-
-function showQuantity(value: number, units: readonly (readonly [string, number])[]): string {
-  if (value === 0) return '0';
-  for (const [unit, factor] of units) {
-    if (value % factor === 0) return `${value / factor}${unit}`;
-  }
-  return String(value);
+/** Returns milliseconds or bytes. `base` is the factor of a number without a unit. */
+function quantity(value: string, { factors }: Units, base: number): number | undefined {
+  const [, number, unit = ''] =
+    /^\s*(0x[\da-f]+|[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?)\s*(?:([a-z]+)\s*)?$/.exec(
+      value.toLowerCase(),
+    ) ?? [];
+  const factor = unit === '' ? base : factors.find(([each]) => each.toLowerCase() === unit)?.[1];
+  return number === undefined || factor === undefined ? undefined : Number(number) * factor;
 }
 
 function parseBool(value: string, name: string): string {
