@@ -73,7 +73,6 @@ export function parseTimestamptz(text: string, ctx: ReadContext): bigint {
   const fields = read('timestamp with time zone', text, ctx, readDatetime);
   if (fields.moment !== undefined) return momentMicros(fields.moment);
   const local = BigInt(fields.days) * MICROS_PER_DAY + fields.micros;
-  checkTimestamp(local, text);
   return checkTimestamp(local - BigInt(fields.offset) * MICROS_PER_SECOND, text);
 }
 

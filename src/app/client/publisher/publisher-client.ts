@@ -41,6 +41,8 @@ const FIXED_SETTINGS: readonly (readonly [assignment: string, since?: number])[]
   ["search_path = ''"],
   ["DateStyle = 'ISO'"],
   ["IntervalStyle = 'postgres'"],
+  ["TimeZone = 'UTC'"],
+  ['quote_all_identifiers = off'],
   ['extra_float_digits = 3'],
   ["bytea_output = 'hex'"],
   ["lc_monetary = 'C'"],
