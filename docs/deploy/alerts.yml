@@ -249,7 +249,7 @@ groups:
         labels: { condition: backup-failing, severity: warning }
         annotations:
           summary: |-
-            A backup job has failed or is retrying. Run "quorate backup jobs".
+            A backup job has an error. Run "quorate backup jobs".
       - alert: QuorateBackupBehind
         expr: |
           min by (job, location) (quorate_backup_restorable_age_seconds) > 60

@@ -41,6 +41,7 @@ const BACKUP_STATES: Readonly<Record<BackupErrorCode, SqlState>> = {
   newer_format: SQLSTATE.FEATURE_NOT_SUPPORTED,
   wrong_key: SQLSTATE.INVALID_PARAMETER_VALUE,
   in_use: SQLSTATE.OBJECT_IN_USE,
+  not_allowed: SQLSTATE.INSUFFICIENT_PRIVILEGE,
   store_full: SQLSTATE.DISK_FULL,
   store_denied: SQLSTATE.INSUFFICIENT_PRIVILEGE,
   store_unavailable: SQLSTATE.IO_ERROR,

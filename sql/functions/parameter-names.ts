@@ -29,6 +29,7 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
   ['make_timestamp', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec'] }],
   ['make_timestamptz', { names: ['year', 'month', 'mday', 'hour', 'min', 'sec', 'timezone'] }],
   ['parse_ident', { names: ['str', 'strict'] }],
+  ['pg_backup_start', { names: ['label', 'fast'] }],
   [
     'pg_copy_logical_replication_slot',
     { names: ['src_slot_name', 'dst_slot_name', 'temporary', 'plugin'] },

@@ -4,6 +4,7 @@
  * discarded (unpublished-tables.ts).
  */
 import { must } from '../../src/base/assert.ts';
+import { CLOCK_AHEAD_MAX_MS } from '../../src/base/kv/backups.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 import { KvError } from '../../src/base/kv/kv-errors.ts';
 import type { Key } from '../../src/base/span.ts';
@@ -37,8 +38,6 @@ import { planTables } from './restore-tables.ts';
 import type { Loaded } from './row-loader.ts';
 import { loadRows, loadWasDiscarded } from './row-loader.ts';
 
-/** How far a backup may be ahead of the cluster's clock. The clock is raised to it, and cannot be set back. */
-const AHEAD_MAX_MS = 3_600_000;
 /** Hidden row ids can run ahead of the clock from which they are derived. */
 const CLOCK_MARGIN_MS = 1000;
 /** The interval at which the load's lock is renewed, in case it was lost in a leader failure. */
@@ -132,12 +131,14 @@ function* plannerOf(
 /** Returns the time to which the clock must rise so that timestamps and hidden row ids do not repeat, if it must. */
 function clockTargetOf(now: Timestamp, endTs: Timestamp): Timestamp | undefined {
   if (endTs <= now) return undefined;
-  if (endTs <= addMs(now, AHEAD_MAX_MS)) return addMs(endTs, CLOCK_MARGIN_MS);
+  if (endTs <= addMs(now, CLOCK_AHEAD_MAX_MS)) return addMs(endTs, CLOCK_MARGIN_MS);
   const minutes = Math.round((endTs - now) / TICKS_PER_MS / 60_000);
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
     `the backup ends ${minutes} minutes after the current time of this cluster`,
-    { hint: 'Correct the clocks of the nodes. A backup may be at most one hour ahead of them.' },
+    {
+      hint: 'A backup may be at most one hour ahead. Correct the clocks of the nodes, or choose an earlier backup with AS OF SYSTEM TIME.',
+    },
   );
 }
 

@@ -3,6 +3,7 @@ import { must } from '../../src/base/assert.ts';
 import { ByteDecodeError, ByteReader } from '../../src/base/bytes.ts';
 import type { PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key, Span } from '../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile } from './archive.ts';
 import type { Version } from './blocks.ts';
@@ -10,6 +11,7 @@ import { VERSIONS, decodeRows } from './blocks.ts';
 import { FileCipher, sha256 } from './encryption.ts';
 import type { BlockEntry, FileEntry, Manifest } from './manifest.ts';
 import { parseJson } from './manifest.ts';
+import { isFileList } from './manifest-shapes.ts';
 
 export interface Block extends BlockEntry {
   readonly file: string;
@@ -34,7 +36,10 @@ function overlaps(spans: readonly Span[], { start, end }: Span): boolean {
   return span !== undefined && span.start < end;
 }
 
-function blocksOfFile({ dataKey }: Manifest, { name, blocks }: FileEntry): Block[] {
+function blocksOfFile(
+  { dataKey }: Pick<Manifest, 'dataKey'>,
+  { name, blocks }: FileEntry,
+): Block[] {
   const cipher = new FileCipher(dataKey, name);
   let end = 0;
   return blocks.map((entry, number) => {
@@ -49,11 +54,11 @@ export async function readList(
   list: FileEntry,
 ): Promise<readonly FileEntry[]> {
   const bytes = await readBlock(archive, must(blocksOfFile(manifest, list)[0]));
-  return parseJson(archive, list.name, bytes) as FileEntry[];
+  return parseJson(archive, list.name, bytes, isFileList);
 }
 
 /** Yields the data files that overlap the spans, in the order in which they were written. */
-export async function* filesIn(
+async function* filesIn(
   archive: Archive,
   manifest: Manifest,
   spans: readonly Span[],
@@ -62,6 +67,10 @@ export async function* filesIn(
   for (const list of manifest.lists.filter(isWanted))
     yield* (await readList(archive, manifest, list)).filter(isWanted);
   yield* manifest.files.filter(isWanted);
+}
+
+export function allFiles(archive: Archive, manifest: Manifest): AsyncGenerator<FileEntry> {
+  return filesIn(archive, manifest, [{ start: KEY_MIN, end: KEY_MAX }]);
 }
 
 export async function* blocksIn(
@@ -90,7 +99,7 @@ export function sizeOfFile({ blocks }: FileEntry): number {
 /** Reads a whole file, and checks its size and its checksums. `onBlock` gets the stored bytes of each block. */
 export async function checkFile(
   archive: Archive,
-  manifest: Manifest,
+  manifest: Pick<Manifest, 'dataKey'>,
   file: FileEntry,
   onBlock?: (block: Block, stored: Buffer) => Promise<void>,
 ): Promise<void> {

@@ -16,6 +16,7 @@ import { BACKUP_FORMAT, newerThanFormat, readHeader } from './manifest.ts';
 import {
   MANIFESTS,
   fullName,
+  parseDataName,
   parseFormatName,
   parseManifestName,
   segmentName,
@@ -188,6 +189,19 @@ async function timelineOf(
     return { stretches, gaps, end: isExact ? next : undefined };
   addMissing(receipt.number + 1, TS_MAX);
   return { stretches, gaps, end: undefined };
+}
+
+/** Checks whether retention has removed a file, according to a listing that was made after the file was missed. */
+export function hasExpired(name: string, chains: readonly Chain[]): boolean {
+  const file = parseDataName(name) ?? parseManifestName(name);
+  if (file === undefined) return false;
+  const chain = chains.find((each) => each.name === file.chain);
+  // A whole chain expires only if a later one has a full backup.
+  if (chain === undefined)
+    return chains.some((each) => each.isEstablished && each.name > file.chain);
+  if (file.kind === 'full' || chain.base === TS_MAX) return file.ts < chain.base;
+  const [oldest] = chain.segments;
+  return oldest !== undefined && oldest.from <= chain.base && file.number < oldest.number;
 }
 
 function after(ts: Timestamp): Timestamp {

@@ -2,8 +2,8 @@
  * Writes the data files and then the manifest of one full backup or segment. Compression and upload overlap with the
  * caller's work. Memory holds a few blocks, the file that is being filled, and the file that is being uploaded.
  *
- * Data files have names that no other writer uses. The manifest is created last and only if its name is free, so of two
- * writers at most one commits.
+ * Data files have names that no other writer uses. Each is read back and verified. The manifest is created last and
+ * only if its name is free, so of two writers at most one commits.
  */
 import { must } from '../../src/base/assert.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';
@@ -13,7 +13,8 @@ import { keyAfter, prefixEnd } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { RELEASE_VERSION } from '../../src/base/version.ts';
 import type { Archive } from './archive.ts';
-import { randomName, uninterruptible } from './archive.ts';
+import { DamagedFile, randomName, uninterruptible } from './archive.ts';
+import { checkFile } from './block-reader.ts';
 import type { NamedKey } from './encryption.ts';
 import { FileCipher, KEY_BYTES, NONCE_BYTES, sha256, wrapKey } from './encryption.ts';
 import type { BlockEntry, FileEntry, Header } from './manifest.ts';
@@ -33,6 +34,8 @@ export interface ChainTarget {
   readonly chain: string;
   readonly clusterId: string;
   readonly key: NamedKey | undefined;
+  /** Returns the retention for a manifest's header. It can change while a segment is being written. */
+  readonly keepMs?: () => number | undefined;
 }
 
 interface Compressing {
@@ -112,6 +115,7 @@ export class FileWriter {
       from,
       to,
       sizeBytes: this.#sizeBytes,
+      keepMs: this.#target.keepMs?.(),
       key: key && {
         name: key.name,
         wrapped: wrapKey(key.bytes, randomBytes(NONCE_BYTES), must(this.#dataKey)),
@@ -140,15 +144,19 @@ export class FileWriter {
     const name = this.#manifest;
     this.#mayBeCommitted = true;
     let failure: BackupError | undefined;
+    let isCreated = false;
     try {
-      if (await store.create(name, [bytes], signal)) return;
+      isCreated = await store.create(name, [bytes], signal);
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
       failure = error;
     }
     // The write may have taken effect although it failed or found the name taken.
     const found = await store.read(name, { offset: 0, length: bytes.length + 1 }, signal);
-    if (found?.equals(bytes) === true) {
+    const isStored = found?.equals(bytes) === true;
+    if (isCreated && isStored) return;
+    if (isCreated) throw new DamagedFile(this.#archive, name, 'differs from what was written');
+    if (isStored) {
       reached('backup: an ambiguous manifest write had taken effect');
       // A failed write may be visible without being durable. A repeated one that finds the name has made it so.
       if (failure !== undefined) await store.create(name, [bytes], signal);
@@ -195,7 +203,9 @@ export class FileWriter {
     const { store, signal } = this.#archive;
     await this.#upload;
     // No other writer uses the name, so an existing object comes from an earlier try of this call.
-    this.#upload = store.create(name, parts, signal);
+    this.#upload = store
+      .create(name, parts, signal)
+      .then(() => checkFile(this.#archive, { dataKey: this.#dataKey }, { name, blocks }));
     this.#upload.catch(() => undefined);
     this.#sizeBytes += bytes;
     return { name, blocks };

@@ -3,7 +3,8 @@
  * one line of JSON, a body, and the SHA-256 of both. The body is JSON that lists the files and their blocks. It
  * contains keys, so it is encrypted like a block, with the header as additional authenticated data.
  *
- * Every later format must begin with the same `{"format":N`, so that this release can refuse it.
+ * Every later format must begin with the same `{"format":N` and end with the same checksum, so that this release can
+ * tell it from a damaged file.
  */
 import { BackupError } from '../../src/base/kv/backups.ts';
 import type { Span } from '../../src/base/span.ts';
@@ -12,6 +13,7 @@ import { RELEASE_VERSION } from '../../src/base/version.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, newerFormat } from './archive.ts';
 import { FileCipher, sha256, unwrapKey } from './encryption.ts';
+import { isBody, isHeader } from './manifest-shapes.ts';
 
 export const BACKUP_FORMAT = 1;
 const CHECKSUM_BYTES = 32;
@@ -30,6 +32,8 @@ export interface Header {
   readonly to: Timestamp;
   /** The size of the data files. */
   readonly sizeBytes: number;
+  /** The retention that was last set for the location. A job that is started again keeps at least this much. */
+  readonly keepMs?: number | undefined;
   readonly key?: { readonly name: string; readonly wrapped: string } | undefined;
 }
 
@@ -86,13 +90,14 @@ async function readChecked(
   const part = { offset: 0, length: Math.max(1, Math.min(sizeBytes, MANIFEST_BYTES_MAX)) };
   const bytes = await archive.store.read(name, part, archive.signal);
   if (bytes === undefined) throw new DamagedFile(archive, name, 'is missing');
-  const format = Number(/^\{"format":(\d+)/.exec(bytes.toString('latin1', 0, 20))?.[1]);
-  if (format > BACKUP_FORMAT) throw newerThanFormat(archive, name, format);
   const content = bytes.subarray(0, -CHECKSUM_BYTES);
-  if (format !== BACKUP_FORMAT || !sha256(content).equals(bytes.subarray(-CHECKSUM_BYTES)))
+  if (!sha256(content).equals(bytes.subarray(-CHECKSUM_BYTES)))
     throw new DamagedFile(archive, name, 'is damaged: checksum mismatch');
+  const format = Number(/^\{"format":(\d+)/.exec(content.toString('latin1', 0, 20))?.[1]);
+  if (format > BACKUP_FORMAT) throw newerThanFormat(archive, name, format);
+  if (format !== BACKUP_FORMAT) throw new DamagedFile(archive, name, 'is not a manifest');
   const line = content.subarray(0, content.indexOf('\n') + 1);
-  const header = parseJson(archive, name, line) as Header;
+  const header = parseJson(archive, name, line, isHeader);
   if (header.release > RELEASE_VERSION) {
     const what = `was written by release ${header.release}, but this is release ${RELEASE_VERSION}`;
     throw newerFormat(archive, name, what);
@@ -107,12 +112,20 @@ export function newerThanFormat(archive: Archive, name: string, format: number):
   return newerFormat(archive, name, what);
 }
 
-export function parseJson(archive: Archive, name: string, bytes: Buffer): unknown {
+export function parseJson<T>(
+  archive: Archive,
+  name: string,
+  bytes: Buffer,
+  isValid: (value: unknown) => value is T,
+): T {
+  let value: unknown;
   try {
-    return JSON.parse(bytes.toString());
+    value = JSON.parse(bytes.toString());
   } catch {
     throw new DamagedFile(archive, name, 'is damaged: invalid JSON');
   }
+  if (isValid(value)) return value;
+  throw new DamagedFile(archive, name, 'is damaged: a field is missing or invalid');
 }
 
 /** Reads the part of a manifest that needs no key. It is checksummed but not authenticated. */
@@ -139,7 +152,7 @@ export class ManifestReader {
     const plain = new FileCipher(dataKey, file.name).open(0, sealed, line);
     if (plain === undefined)
       throw new DamagedFile(archive, file.name, 'is damaged: authentication failed');
-    const { lists, files } = parseJson(archive, file.name, plain) as Body;
+    const { lists, files } = parseJson(archive, file.name, plain, isBody);
     return { ...header, lists, files, dataKey };
   }
 
@@ -157,10 +170,15 @@ export class ManifestReader {
   }
 }
 
-export function notEncrypted({ store }: Archive, keyName: string): BackupError {
+/** An unencrypted manifest has no authentication, so anyone could have added it to an encrypted chain. */
+export function notLikeChain(archive: Archive, name: string): DamagedFile {
+  return new DamagedFile(archive, name, 'is not encrypted like the rest of its chain');
+}
+
+export function notEncrypted({ store }: Archive, keyName: string, file: string): BackupError {
   return new BackupError(
     'wrong_key',
-    `key "${keyName}" was given, but the backup in "${store.location}" is not encrypted`,
+    `key "${keyName}" was given, but backup file "${file}" in "${store.location}" is not encrypted`,
     'Omit the option "key" if you expect an unencrypted backup.',
   );
 }

@@ -67,8 +67,12 @@ export function expiryName(chain: string, ts: Timestamp): string {
   return `${MANIFESTS}${chain}/expired-${digits(ts)}`;
 }
 
+export function dataPrefix(manifest: string, attempt: string): string {
+  return `${DATA}${manifest.slice(MANIFESTS.length)}.${attempt}.`;
+}
+
 export function dataName(manifest: string, attempt: string, number: number): string {
-  return `${DATA}${manifest.slice(MANIFESTS.length)}.${attempt}.${number}`;
+  return `${dataPrefix(manifest, attempt)}${number}`;
 }
 
 export function jobMarkerName(id: string): string {
@@ -97,6 +101,11 @@ export function parseDataName(
   return chain === undefined
     ? undefined
     : { ...parsed(chain, last), manifest: `${MANIFESTS}${chain}/${last}`, attempt };
+}
+
+/** Returns the manifest to which a data file belongs. Any other name is returned unchanged. */
+export function manifestOf(name: string): string {
+  return parseDataName(name)?.manifest ?? name;
 }
 
 export function parseFormatName(name: string): number | undefined {

@@ -6,11 +6,10 @@
  */
 import { BackupError } from '../../src/base/kv/backups.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, addMs } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
-import { checkFile, filesIn } from './block-reader.ts';
+import { allFiles, checkFile } from './block-reader.ts';
 import type { Chain, ListedFull } from './chains.ts';
 import { isUnreadable, listChains, segmentFile, segmentsBetween } from './chains.ts';
 import { ManifestReader, readHeader } from './manifest.ts';
@@ -36,23 +35,29 @@ export interface Retention {
   readonly now: Timestamp;
   /** Every time within this period stays restorable. Undefined keeps all backups. */
   readonly keepMs: number | undefined;
-  /** Rejects unless the caller is still the location's only writer. Files listed before that are not a successor's. */
-  readonly confirmWriter: () => Promise<unknown>;
+  /**
+   * Rejects unless the caller is still the location's only writer. Files listed before that are not a successor's. A
+   * caller that is not the writer omits it, and then removes no orphaned files.
+   */
+  readonly confirmWriter?: () => Promise<unknown>;
 }
 
-/** Returns the cluster's chains as they were before. */
-export async function applyRetention(archive: Archive, retention: Retention): Promise<Chain[]> {
-  const listed = await listChains(archive);
-  const chains = listed.filter(({ name }) => sourceOfChain(name) === retention.source);
+/** Returns whether any backup has expired. */
+export async function applyRetention(archive: Archive, retention: Retention): Promise<boolean> {
+  const { source, confirmWriter } = retention;
+  const chains = (await listChains(archive)).filter(({ name }) => sourceOfChain(name) === source);
   const bases = await newBases(archive, chains, retention);
-  const orphans = await findOrphans(archive, chains, retention.source);
-  await retention.confirmWriter();
+  const orphans = confirmWriter === undefined ? [] : await findOrphans(archive, chains, source);
+  await confirmWriter?.();
+  let hasExpired = false;
   for (const chain of chains) {
     const base = bases.get(chain) ?? chain.base;
-    if (base > startOfChain(chain.name)) await expire(archive, chain, base);
+    if (base <= startOfChain(chain.name)) continue;
+    await expire(archive, chain, base);
+    hasExpired = true;
   }
   await removeOrphans(archive, orphans);
-  return chains;
+  return hasExpired;
 }
 
 /** Removes the segments of a chain that has no writer, if it has no full backup. */
@@ -106,9 +111,7 @@ async function isIntact(
 ): Promise<boolean> {
   try {
     const manifest = await manifests.read(full);
-    for await (const file of filesIn(archive, manifest, [{ start: KEY_MIN, end: KEY_MAX }])) {
-      await checkFile(archive, manifest, file);
-    }
+    for await (const file of allFiles(archive, manifest)) await checkFile(archive, manifest, file);
     return true;
   } catch (error) {
     if (isUnreadable(error) || hasCode(error, 'wrong_key')) return false;

@@ -21,7 +21,7 @@ import { VERSIONS } from './blocks.ts';
 import type { ListedFull } from './chains.ts';
 import { segmentFile, segmentsBetween } from './chains.ts';
 import type { Manifest, ManifestFile } from './manifest.ts';
-import { ManifestReader, notEncrypted } from './manifest.ts';
+import { ManifestReader, notEncrypted, notLikeChain } from './manifest.ts';
 import { parseDataName, parseManifestName } from './names.ts';
 import { prefetch } from './prefetch.ts';
 import type { RestorePoint } from './restore-point.ts';
@@ -58,7 +58,8 @@ export class Snapshot {
     const older = fulls.slice(0, -1);
     try {
       const full = await manifests.read(must(fulls.at(-1)));
-      if (keyName !== undefined && full.key === undefined) throw notEncrypted(archive, keyName);
+      if (keyName !== undefined && full.key === undefined)
+        throw notEncrypted(archive, keyName, full.name);
       return new Snapshot(archive, point, manifests, [full, older]);
     } catch (error) {
       if (!(error instanceof DamagedFile) || older.length === 0) throw error;
@@ -94,9 +95,8 @@ export class Snapshot {
 
   async #readManifest(file: ManifestFile): Promise<Manifest> {
     const manifest = await this.#manifests.read(file);
-    // An unencrypted manifest has no authentication, so anyone could have added it to an encrypted chain.
     if (manifest.key?.name === this.full.key?.name) return manifest;
-    throw new DamagedFile(this.#archive, file.name, 'is not encrypted like the rest of its chain');
+    throw notLikeChain(this.#archive, file.name);
   }
 
   async *#merge(full: Manifest, spans: readonly Span[]): AsyncGenerator<PackedRows, void> {

@@ -10,7 +10,6 @@ import { indexPrefixOf } from '../../src/base/kv/keyspace.ts';
 import type { PackedRows } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import { KEY_MAX, KEY_MIN, formatKey, prefixEnd, spanContains } from '../../src/base/span.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, noBackup } from './archive.ts';
 import type { Block } from './block-reader.ts';
@@ -24,10 +23,9 @@ import {
   versionsOfBlock,
 } from './block-reader.ts';
 import type { Chain, ListedFull } from './chains.ts';
-import { listChains, segmentFile } from './chains.ts';
+import { hasExpired, listChains, segmentFile } from './chains.ts';
 import type { FileEntry, Manifest, ManifestFile } from './manifest.ts';
-import { ManifestReader, notEncrypted } from './manifest.ts';
-import { parseDataName, parseManifestName } from './names.ts';
+import { ManifestReader, notEncrypted, notLikeChain } from './manifest.ts';
 import { forEachAtOnce, prefetch } from './prefetch.ts';
 import { Snapshot, notConsecutive } from './snapshot.ts';
 
@@ -44,7 +42,10 @@ export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key'> {
   readonly droppedIndexOf: (key: Key) => Key | undefined;
 }
 
-/** Throws if a key, the format or the store prevents the verification. */
+/**
+ * Throws if a key, the format or the store prevents the verification. If a key is named, every backup must be
+ * encrypted, as for a restore.
+ */
 export async function verifyArchive(
   archive: Archive,
   listed: readonly Chain[],
@@ -55,12 +56,16 @@ export async function verifyArchive(
   const verifier = new Verifier(archive, options);
   for (const chain of chains) await verifier.checkChain(chain);
   await verifier.reportSuspects();
-  if (options.key !== undefined && verifier.isPlain) throw notEncrypted(archive, options.key);
+  const { plainManifest } = verifier;
+  if (options.key !== undefined && plainManifest !== undefined)
+    throw notEncrypted(archive, options.key, plainManifest);
   return verifier.result;
 }
 
 class Verifier {
   readonly result = { fulls: 0, segments: 0, files: 0, sizeBytes: 0, comparedFulls: 0 };
+  /** The manifest that begins the newest unencrypted chain. */
+  plainManifest: string | undefined;
   readonly #archive: Archive;
   readonly #options: Verification;
   readonly #manifests: ManifestReader;
@@ -69,7 +74,8 @@ class Verifier {
   /** Damaged or missing files that have not been reported yet. */
   readonly #suspects: DamagedFile[] = [];
   #damageCount = 0;
-  #isEncrypted = false;
+  /** The first readable manifest of the current chain. The others must have the same key. */
+  #first: Manifest | undefined;
 
   constructor(archive: Archive, options: Verification) {
     this.#archive = archive;
@@ -77,13 +83,10 @@ class Verifier {
     this.#manifests = new ManifestReader(archive, options.key);
   }
 
-  get isPlain(): boolean {
-    return !this.#isEncrypted && this.#damageCount === 0;
-  }
-
   async checkChain(chain: Chain): Promise<void> {
     const damageBefore = this.#damageCount;
     this.#dropped.clear();
+    this.#first = undefined;
     const reported = new Set<string>();
     for (const { error } of chain.gaps) {
       this.#report(error);
@@ -136,7 +139,10 @@ class Verifier {
   async #checkFiles(manifest: Manifest | undefined): Promise<void> {
     if (this.#suspects.length >= SUSPECTS_MAX) await this.reportSuspects();
     if (manifest === undefined) return;
-    this.#isEncrypted ||= manifest.key !== undefined;
+    const first = (this.#first ??= manifest);
+    if (first.key === undefined) this.plainManifest = first.name;
+    if (manifest.key?.name !== first.key?.name)
+      this.#report(notLikeChain(this.#archive, manifest.name));
     const checkAll = (files: readonly FileEntry[]): Promise<void> =>
       forEachAtOnce(
         files,
@@ -187,7 +193,7 @@ class Verifier {
 
   async #compare(chain: Chain, full: ListedFull, next: ListedFull): Promise<void> {
     const open = async (base: ListedFull): Promise<AsyncGenerator<Fingerprint, void>> => {
-      const key = this.#isEncrypted ? this.#options.key : undefined;
+      const key = this.#first?.key && this.#options.key;
       const snapshot = await Snapshot.open(this.#archive, { chain, ts: next.ts }, key, [base]);
       return fingerprintsOf(snapshot.read([{ start: KEY_MIN, end: KEY_MAX }]), this.#dropped);
     };
@@ -259,16 +265,4 @@ class IndexHash {
     const hashes = [this.#lengths, this.#keys, this.#values].map((each) => each.digest('hex'));
     return { prefix: this.prefix, hash: hashes.join('') };
   }
-}
-
-function hasExpired(name: string, chains: readonly Chain[]): boolean {
-  const file = parseDataName(name) ?? parseManifestName(name);
-  if (file === undefined) return false;
-  const chain = chains.find((each) => each.name === file.chain);
-  // A whole chain expires only if a later one has a full backup.
-  if (chain === undefined)
-    return chains.some((each) => each.isEstablished && each.name > file.chain);
-  if (file.kind === 'full' || chain.base === TS_MAX) return file.ts < chain.base;
-  const [oldest] = chain.segments;
-  return oldest !== undefined && oldest.from <= chain.base && file.number < oldest.number;
 }

@@ -157,6 +157,28 @@ it('a lost protection or a recovery starts a new chain', async () => {
   expect(await restored()).toBe('SELECT 1 12');
 });
 
+it.each(['WITH (continuous)', ''])(
+  'lost data is noticed without a statement: BACKUP %s',
+  async (options) => {
+    const { world, cluster, stores, gateway, other, job, backUp, restored } = await start(10);
+    const status = (id = other) => must(cluster.at(id).node).status().backups?.[0];
+    await backUp(options);
+    await world.run(1000);
+    expect(status(gateway)?.restorableAgeMs).toBeDefined();
+    stores.objects.delete(must([...stores.objects.keys()].find((path) => path.includes('/data/'))));
+    stores.fault = ({ kind, path }) =>
+      kind === 'create' && path.includes('full-') ? { stallMs: 2000 } : undefined;
+    await world.run(30_000);
+    status(gateway);
+    await world.run(2000);
+    expect(status()).toMatchObject({ problem: 'damaged', restorableAgeMs: undefined });
+    if (options === '') await backUp('WITH (incremental)');
+    else await world.run(8000);
+    expect(await job()).toMatchObject({ problem: undefined, error: undefined });
+    expect(await restored()).toBe('SELECT 1 10');
+  },
+);
+
 it('a full store or a cancelled statement leaves no file, job or protection', async () => {
   const { world, stores, client, jobs, backUp, protections } = await start(7);
   const left = async (): Promise<unknown[]> => [

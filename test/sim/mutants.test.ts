@@ -63,7 +63,7 @@ const ATTACKS: readonly Attack[] = [
     settings: { retentionMs: 1000, historyMs: 1000 },
     thinkMs: 1500,
     minutes: 0.3,
-    seed: 11,
+    seed: 17,
   },
   { rule: 'CLOCK-2', workloads: ['registers'], faults: ['isolation'], thinkMs: SLOW, seed: 49 },
   { rule: 'CLOCK-4', workloads: ['registers'], faults: ['clock jump', 'transfer'], seed: 1 },

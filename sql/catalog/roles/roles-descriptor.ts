@@ -196,6 +196,10 @@ function forSuperusers(signature: string): OwnedObject {
   return { kind: 'f', of: functionOid(signature), acl: [own] };
 }
 
+const BACKUP_SIGNATURE = 'pg_backup_start(25,16)';
+/** EXECUTE on this function is the privilege to take backups. */
+export const BACKUP_FUNCTION = functionOid(BACKUP_SIGNATURE);
+
 /**
  * The default ACLs of built-in functions that PUBLIC may not call. They are not stored in `RolesDescriptor`, so
  * functions added here are restricted in existing clusters too.
@@ -203,6 +207,7 @@ function forSuperusers(signature: string): OwnedObject {
 export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forMonitors('pg_ls_tmpdir()'),
   forMonitors('pg_ls_tmpdir(26)'),
+  forSuperusers(BACKUP_SIGNATURE),
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),
   forSuperusers('pg_stat_reset_conflicts()'),

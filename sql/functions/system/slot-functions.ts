@@ -59,6 +59,16 @@ export const SLOT_FUNCTIONS: readonly FunctionEntry[] = [
     },
     VOLATILE,
   ),
+  // It exists for its EXECUTE privilege, which allows BACKUP.
+  entry(
+    'pg_backup_start',
+    [TEXT, BOOL],
+    PG_LSN,
+    () => {
+      throw notSupported('base backups are not supported', 'Use the statement BACKUP.');
+    },
+    VOLATILE,
+  ),
   entry('pg_logical_emit_message', [BOOL, TEXT, TEXT], PG_LSN, refuseMessage, VOLATILE),
   entry('pg_logical_emit_message', [BOOL, TEXT, BYTEA], PG_LSN, refuseMessage, VOLATILE),
   entry(

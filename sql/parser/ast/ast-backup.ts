@@ -1,7 +1,14 @@
 /** Syntax trees of the statements that take, list and verify backups. */
 import type { StorageParameter } from './ast-schema.ts';
+import type { AsOf } from './ast.ts';
 
-export type BackupStatement = Backup | CancelBackup | ShowBackups | ShowBackupJobs | VerifyBackup;
+export type BackupStatement =
+  | Backup
+  | CancelBackup
+  | ShowBackups
+  | ShowBackupJobs
+  | ShowBackupTables
+  | VerifyBackup;
 
 export interface Backup {
   readonly kind: 'backup';
@@ -21,6 +28,13 @@ export interface ShowBackups {
 }
 interface ShowBackupJobs {
   readonly kind: 'show backup jobs';
+  readonly position: number;
+}
+export interface ShowBackupTables {
+  readonly kind: 'show backup tables';
+  readonly location: string;
+  readonly asOf: AsOf | undefined;
+  readonly options: readonly StorageParameter[];
   readonly position: number;
 }
 export interface VerifyBackup {

@@ -1,5 +1,10 @@
 /** The checks that all statements for backups and restores make, and the reading of their options. */
+import { parseBackupLocation } from '../../../src/base/kv/backup-location.ts';
 import type { Backups } from '../../../src/base/kv/backups.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import { BACKUP_FUNCTION } from '../../catalog/roles/roles-descriptor.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -9,9 +14,52 @@ import { requireSuperuser } from './privilege-checks.ts';
 
 export type BackupContext = PrivilegeContext & SessionWith<'shared.backups'>;
 
+export interface BackupAccess {
+  readonly backups: Backups;
+  /** True if the user has only been granted backups, and is not a superuser. */
+  readonly isRestricted: boolean;
+}
+
 /** Returns the node's backup service if the user is a superuser. `statement` is the name for the error message. */
 export function requireBackups(ctx: BackupContext, statement: string): Backups {
   requireSuperuser(ctx, `to run ${statement}`);
+  return serviceOf(ctx);
+}
+
+/** Also admits a role that may execute `pg_backup_start`, which is how PostgreSQL grants backups. */
+export function requireBackupPrivilege(ctx: BackupContext, statement: string): BackupAccess {
+  const { oid } = ctx.settings.config.user;
+  const privileges = privilegesOfRole(ctx.roles, oid);
+  if (roleWithOid(ctx.roles, oid) !== undefined && privileges.mayCall(BACKUP_FUNCTION))
+    return { backups: serviceOf(ctx), isRestricted: !privileges.isSuperuser };
+  throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, `permission denied to run ${statement}`, {
+    hint: 'A superuser can allow it with GRANT EXECUTE ON FUNCTION pg_backup_start TO role_name.',
+  });
+}
+
+/**
+ * Limits a restricted role to the locations that have a job. It could otherwise copy all data to a bucket of its own,
+ * or probe other paths with the node's credentials.
+ */
+export function* requireLocation(
+  { backups, isRestricted }: BackupAccess,
+  location: string,
+  signal: AbortSignal,
+): Steps<void> {
+  if (!isRestricted) return;
+  const { canonical } = parseBackupLocation(location);
+  const jobs = yield* wait(backups.jobs(signal));
+  if (jobs.some((job) => job.location === canonical && job.kind !== 'restore')) return;
+  throw new SqlError(
+    SQLSTATE.INSUFFICIENT_PRIVILEGE,
+    `permission denied for backup location "${canonical}"`,
+    {
+      hint: 'A superuser must take the first backup to a location. SHOW BACKUP JOBS lists the locations.',
+    },
+  );
+}
+
+function serviceOf(ctx: BackupContext): Backups {
   const { backups } = ctx.shared;
   if (backups !== undefined) return backups;
   throw new SqlError(

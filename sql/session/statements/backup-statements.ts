@@ -23,7 +23,12 @@ import type { ResultSink } from '../session-api.ts';
 import { microsOfTimestamp, timestampOfMicros } from '../session-env.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { BackupContext } from './backup-access.ts';
-import { BackupOptions, requireBackups } from './backup-access.ts';
+import {
+  BackupOptions,
+  requireBackupPrivilege,
+  requireBackups,
+  requireLocation,
+} from './backup-access.ts';
 import { insideTransactionBlock, requireNoTransactionBlock } from './block-checks.ts';
 
 type Context = BackupContext & SessionWith<'block' | 'signal' | 'notice'>;
@@ -33,7 +38,7 @@ const NAMED_MAX = 20;
 const WARNINGS_MAX = 10_000;
 const DAY_MS = 86_400_000;
 
-function columnsOf(types: Readonly<Record<string, SqlType>>): readonly ResultColumn[] {
+export function columnsOf(types: Readonly<Record<string, SqlType>>): readonly ResultColumn[] {
   return Object.entries(types).map(([name, type]) => ({ name, type, tableId: 0, columnNumber: 0 }));
 }
 
@@ -79,17 +84,25 @@ function timeOf(ts: Timestamp | undefined): bigint | null {
 }
 
 /** For statements that a rollback cannot undo, and that would miss the uncommitted writes of earlier statements. */
-function requireAlone(ctx: Context, name: string, job: Job, mode: RunMode): Backups {
-  const backups = requireBackups(ctx, name);
+function requireAlone(ctx: Context, name: string, job: Job, mode: RunMode): void {
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
-  if (ctx.block === undefined && (mode.isAlone || job.portal !== undefined)) return backups;
-  throw insideTransactionBlock(name);
+  if (ctx.block !== undefined || (!mode.isAlone && job.portal === undefined))
+    throw insideTransactionBlock(name);
 }
 
-function requireOutsideBlock(ctx: Context, name: string): Backups {
-  const backups = requireBackups(ctx, name);
+/** Runs a read outside a transaction block. The user must still have the privilege when the result arrives. */
+function* readAllowed<T>(
+  ctx: Context,
+  name: string,
+  location: string | undefined,
+  read: (backups: Backups) => Promise<T>,
+): Steps<T> {
+  const access = requireBackupPrivilege(ctx, name);
   requireNoTransactionBlock(ctx, name);
-  return backups;
+  if (location !== undefined) yield* requireLocation(access, location, ctx.signal);
+  const result = yield* wait(read(access.backups));
+  requireBackupPrivilege(ctx, name);
+  return result;
 }
 
 function warn(ctx: Context, sink: ResultSink, message: string): void {
@@ -113,28 +126,35 @@ function durationOf(name: string, text: string | undefined): number | undefined 
 
 function requestOf({ options }: Backup): BackupRequest {
   const kinds = ['continuous', 'incremental', 'standalone'] as const;
-  const given = new BackupOptions('BACKUP', options, [...kinds, 'full_every', 'keep', 'key']);
+  const given = new BackupOptions('BACKUP', options, [
+    ...kinds,
+    'full_every',
+    'keep',
+    'key',
+    'unencrypted',
+  ]);
   const [kind = 'full', other] = kinds.filter((each) => given.flag(each));
   if (other !== undefined)
     throw invalidOption(`options "${kind}" and "${other}" cannot be used together`);
   const fullEveryMs = durationOf('full_every', given.text('full_every'));
   if (fullEveryMs !== undefined && kind !== 'continuous')
     throw invalidOption('option "full_every" requires option "continuous"');
-  return {
-    kind,
-    fullEveryMs,
-    keepMs: durationOf('keep', given.text('keep')),
-    key: given.text('key'),
-  };
+  const [key, isUnencrypted] = [given.text('key'), given.flag('unencrypted')];
+  if (key !== undefined && isUnencrypted)
+    throw invalidOption('options "key" and "unencrypted" cannot be used together');
+  return { kind, fullEveryMs, keepMs: durationOf('keep', given.text('keep')), key, isUnencrypted };
 }
 
 export function* backUp(ctx: Context, statement: Backup, job: Job, mode: RunMode): Steps<string> {
-  const backups = requireAlone(ctx, 'BACKUP', job, mode);
-  const result = yield* wait(backups.backUp(statement.location, requestOf(statement), ctx.signal));
-  const { location, kind, restorableTo, sizeBytes, notice: message, warnings } = result;
+  const access = requireBackupPrivilege(ctx, 'BACKUP');
+  requireAlone(ctx, 'BACKUP', job, mode);
+  const request = { ...requestOf(statement), isRestricted: access.isRestricted };
+  yield* requireLocation(access, statement.location, ctx.signal);
+  const result = yield* wait(access.backups.backUp(statement.location, request, ctx.signal));
+  const { location, kind, restorableTo, sizeBytes, notices, warnings } = result;
   const { sink } = mode;
   for (const warning of warnings) warn(ctx, sink, warning);
-  if (message !== undefined)
+  for (const message of notices)
     ctx.notice(sink, { severity: 'NOTICE', sqlState: SQLSTATE.SUCCESSFUL_COMPLETION, message });
   sink.columns(BACKUP_COLUMNS);
   yield* wait(sink.row([location, kind, timeOf(restorableTo), BigInt(sizeBytes)]));
@@ -147,7 +167,8 @@ export function* cancelBackup(
   job: Job,
   mode: RunMode,
 ): Steps<string> {
-  const backups = requireAlone(ctx, 'CANCEL BACKUP', job, mode);
+  const backups = requireBackups(ctx, 'CANCEL BACKUP');
+  requireAlone(ctx, 'CANCEL BACKUP', job, mode);
   if (yield* wait(backups.cancel(location, ctx.signal))) return 'CANCEL BACKUP';
   throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `there is no backup job for "${location}"`, {
     hint: 'SHOW BACKUP JOBS lists the jobs.',
@@ -159,8 +180,9 @@ export function* showBackups(
   { location }: ShowBackups,
   sink: ResultSink,
 ): Steps<string> {
-  const backups = requireOutsideBlock(ctx, 'SHOW BACKUPS');
-  const { intervals, problems } = yield* wait(backups.list(location, ctx.signal));
+  const { intervals, problems } = yield* readAllowed(ctx, 'SHOW BACKUPS', location, (backups) =>
+    backups.list(location, ctx.signal),
+  );
   for (const { message } of problems.slice(0, NAMED_MAX)) warn(ctx, sink, message);
   sink.columns(INTERVAL_COLUMNS);
   for (const {
@@ -179,7 +201,9 @@ export function* showBackups(
 }
 
 export function* showBackupJobs(ctx: Context, sink: ResultSink): Steps<string> {
-  const jobs = yield* wait(requireOutsideBlock(ctx, 'SHOW BACKUP JOBS').jobs(ctx.signal));
+  const jobs = yield* readAllowed(ctx, 'SHOW BACKUP JOBS', undefined, (backups) =>
+    backups.jobs(ctx.signal),
+  );
   sink.columns(JOB_COLUMNS);
   for (const { location, kind, state, nodeId, error, ...job } of jobs) {
     const times = [timeOf(job.restorableTo), timeOf(job.resolved)];
@@ -196,7 +220,6 @@ export function* verifyBackup(
   { location, options }: VerifyBackup,
   sink: ResultSink,
 ): Steps<string> {
-  const backups = requireOutsideBlock(ctx, 'VERIFY BACKUP');
   const given = new BackupOptions('VERIFY BACKUP', options, ['deep', 'key']);
   const named: BackupError[] = [];
   let count = 0;
@@ -205,8 +228,11 @@ export function* verifyBackup(
     else if (count <= WARNINGS_MAX) warn(ctx, sink, error.message);
   };
   const how = { isDeep: given.flag('deep'), key: given.text('key'), signal: ctx.signal, onDamage };
-  const { fulls, segments, files, sizeBytes, comparedFulls } = yield* wait(
-    backups.verify(location, how),
+  const { fulls, segments, files, sizeBytes, comparedFulls } = yield* readAllowed(
+    ctx,
+    'VERIFY BACKUP',
+    location,
+    (backups) => backups.verify(location, how),
   );
   if (count > 0) throw damageFound(named, count);
   sink.columns(VERIFY_COLUMNS);

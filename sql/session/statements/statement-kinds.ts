@@ -59,6 +59,7 @@ import {
   showBackups,
   verifyBackup,
 } from './backup-statements.ts';
+import { BACKUP_TABLE_COLUMNS, showBackupTables } from './backup-tables.ts';
 import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
 import { setConstraints } from './constraint-statements.ts';
 import { runCopy } from './copy-statements.ts';
@@ -472,6 +473,12 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
     inRoutine: 'top level',
     run: ({ ctx }, _statement, _job, { sink }) => showBackupJobs(ctx, sink),
     describe: () => returning(JOB_COLUMNS),
+  }),
+  'show backup tables': define({
+    inRoutine: 'top level',
+    run: ({ ctx }, statement, job, { sink }) => showBackupTables(ctx, statement, job, sink),
+    describe: (_runner, _statement, prepared) =>
+      wait({ ...describeRestore(prepared), columns: BACKUP_TABLE_COLUMNS }),
   }),
   'verify backup': define({
     inRoutine: 'top level',

@@ -114,7 +114,9 @@ export interface BackupStatus {
   readonly location: string;
   readonly kind: 'full' | 'incremental' | 'continuous' | 'restore';
   readonly state: 'waiting' | 'running' | 'retrying' | 'done' | 'failed';
-  /** The age of the newest restorable point. Absent if there is none yet. */
+  /** The newest backup is damaged, or expired files could not be removed. */
+  readonly problem?: 'damaged' | 'retention' | undefined;
+  /** The age of the newest restorable point. Absent if there is none. */
   readonly restorableAgeMs?: number | undefined;
   /** The age of the resolved timestamp of the job's feed. Absent unless the job is reading its feed. */
   readonly feedLagMs?: number | undefined;

@@ -4,6 +4,7 @@ import type { Archive, BackupSizes } from '../../../storage/backup/archive.ts';
 import { BACKUP_SIZES } from '../../../storage/backup/archive.ts';
 import type { Clock, Logger, Random, Scheduler } from '../../base/env/env.ts';
 import type { BackupPorts } from '../../base/env/object-store.ts';
+import { BackupError } from '../../base/kv/backups.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
@@ -89,6 +90,10 @@ export class Wakeup {
 
 export function sleep(env: BackupEnv, ms: number, signal: AbortSignal): Promise<void> {
   return new Wakeup(env).wait(ms, signal);
+}
+
+export function isStoreFull(error: unknown): error is BackupError {
+  return error instanceof BackupError && error.code === 'store_full';
 }
 
 export function messageOf(error: unknown): string {

@@ -4,7 +4,8 @@ import { DamagedFile, exists } from '../../../storage/backup/archive.ts';
 import type { Chain } from '../../../storage/backup/chains.ts';
 import { listChains } from '../../../storage/backup/chains.ts';
 import { listIntervals } from '../../../storage/backup/listing.ts';
-import { sourceOfChain } from '../../../storage/backup/names.ts';
+import { manifestOf, sourceOfChain } from '../../../storage/backup/names.ts';
+import type { RestorePoint } from '../../../storage/backup/restore-point.ts';
 import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
 import { Snapshot } from '../../../storage/backup/snapshot.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
@@ -20,13 +21,15 @@ import type {
   VerifyOptions,
   VerifyResult,
 } from '../../base/kv/backups.ts';
-import { BackupError } from '../../base/kv/backups.ts';
+import { BackupError, CLOCK_AHEAD_MAX_MS } from '../../base/kv/backups.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
-import { maxTimestamp } from '../../base/timestamp.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { addMs, maxTimestamp } from '../../base/timestamp.ts';
 import { SINCE } from '../../base/version.ts';
 import type { BackupHost } from './backup-host.ts';
 import { archiveAt, cancellable } from './backup-host.ts';
 import { droppedIndexOf } from './full-scan.ts';
+import { JobChecks } from './job-checks.ts';
 import { JobMonitor } from './job-monitor.ts';
 import { JobRequests } from './job-requests.ts';
 import type { Job } from './job-rows.ts';
@@ -42,13 +45,15 @@ export class BackupService implements Backups {
   readonly #rows: JobRows;
   readonly #scheduler: JobScheduler;
   readonly #requests: JobRequests;
+  readonly #checks: JobChecks;
 
   constructor(host: BackupHost) {
     this.#host = host;
     this.#rows = new JobRows(host.kv);
     this.#scheduler = new JobScheduler(host, this.#rows);
     this.#requests = new JobRequests(host, this.#rows, this.#scheduler);
-    this.monitor = new JobMonitor(host, this.#scheduler);
+    this.#checks = new JobChecks(host, this.#rows, () => this.#scheduler.announce());
+    this.monitor = new JobMonitor(host, this.#scheduler, this.#checks);
   }
 
   /** Looks for jobs to resume. Call it once the node can read. */
@@ -108,34 +113,42 @@ export class BackupService implements Backups {
       }
       const point = chooseRestorePoint(archive, chains, asOf, source);
       const snapshot = await Snapshot.open(archive, point, key);
-      const endTs = chains
-        .filter(({ isEstablished }) => isEstablished)
-        .map(({ newestTs }) => newestTs)
-        .reduce(maxTimestamp, point.ts);
+      const endTs = endOfHistory(chains, point, this.#host.kv.now());
       const place = { location: archive.store.location, nodeId: this.#host.kv.nodeId };
       return new OpenSnapshot(snapshot, this.#scheduler, { ...place, ts: point.ts, endTs, signal });
     });
   }
 
   list(location: string, signal: AbortSignal): Promise<BackupListing> {
-    return this.#at(location, signal, listIntervals);
+    return this.#at(location, signal, async (archive) => {
+      const { damage } = (await this.#rows.get(archive.store.location, signal)) ?? {};
+      const known = new Map<string, BackupError>();
+      if (damage !== undefined)
+        known.set(damage.manifest, new BackupError('damaged', damage.message, ''));
+      return listIntervals(archive, known);
+    });
   }
 
+  /** The outcome also goes into the job's row, so that no status shows a damaged backup as restorable. */
   verify(location: string, options: VerifyOptions): Promise<VerifyResult> {
     return this.#at(location, options.signal, async (archive) => {
       const job = await this.#rows.get(archive.store.location, options.signal);
-      const reported = new Set<string>();
+      const damaged = new Map<string, DamagedFile>();
       const onDamage = (error: DamagedFile): void => {
-        if (error.file === job?.newest?.manifest) reported.add(error.file);
+        damaged.set(manifestOf(error.file), error);
         options.onDamage(error);
       };
       const chains = await listChains(archive);
       const result = await verifyArchive(archive, chains, { ...options, onDamage, droppedIndexOf });
-      const lost = job && (await lostNewest(archive, chains, job));
-      if (lost === undefined || reported.has(lost.file)) return result;
-      // If the job has written more meanwhile, the manifest may have expired. The listing shows any gap that it leaves.
-      const latest = await this.#rows.get(archive.store.location, options.signal);
-      if (latest?.newest?.manifest === lost.file) options.onDamage(lost);
+      if (job === undefined) return result;
+      const lost = await lostNewest(archive, chains, job);
+      if (lost !== undefined && !damaged.has(lost.file)) {
+        // If the job has written more meanwhile, the manifest may have expired. The listing shows any gap that it
+        // leaves.
+        const latest = await this.#rows.get(archive.store.location, options.signal);
+        if (latest?.newest?.manifest === lost.file) onDamage(lost);
+      }
+      await this.#checks.recordVerification(archive, job, damaged);
       return result;
     });
   }
@@ -156,6 +169,16 @@ export class BackupService implements Backups {
       return work(archiveAt(this.#host, location, signal));
     });
   }
+}
+
+/** See `BackupSnapshot.endTs`. */
+function endOfHistory(chains: readonly Chain[], point: RestorePoint, now: Timestamp): Timestamp {
+  const source = sourceOfChain(point.chain.name);
+  return chains
+    .filter(({ name, isEstablished }) => isEstablished && sourceOfChain(name) === source)
+    .map(({ newestTs }) => newestTs)
+    .filter((ts) => ts <= addMs(now, CLOCK_AHEAD_MAX_MS))
+    .reduce(maxTimestamp, point.ts);
 }
 
 function ownChains(chains: readonly Chain[], { source }: Job): Chain[] {

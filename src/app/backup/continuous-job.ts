@@ -1,7 +1,7 @@
 /**
- * Runs a continuous backup. One loop writes a segment every `SEGMENT_MS`. Another takes the periodic full backups and
- * applies the retention, so that neither delays the segments. Both retry for as long as the job exists, and hold no
- * changes in memory meanwhile: the protection keeps the history, and a new feed reads it again.
+ * Runs a continuous backup. One loop writes a segment every `SEGMENT_MS`. Another takes the full backups, checks
+ * the stored files and applies the retention, so that none of this delays the segments. Both retry for as long as the
+ * job exists, and hold no changes in memory meanwhile: the protection keeps the history, and a new feed reads it again.
  */
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { uninterruptible } from '../../../storage/backup/archive.ts';
@@ -12,11 +12,13 @@ import { must } from '../../base/assert.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
-import { archiveAt, sleep } from './backup-host.ts';
+import { archiveAt, isStoreFull, sleep } from './backup-host.ts';
 import { FeedSegments } from './feed-segments.ts';
+import { CheckSchedule, withDamage } from './job-checks.ts';
 import type { Job, JobChain, JobError, Written } from './job-rows.ts';
+import { currentDamage } from './job-rows.ts';
 import type { JobRun } from './job-run.ts';
-import { chainEndedBy, isCut, writtenOf } from './job-run.ts';
+import { chainEndedBy, writtenOf } from './job-run.ts';
 
 const SEGMENT_MS = 10_000;
 const RETRY_MS = 1000;
@@ -24,6 +26,7 @@ const RETRY_MS = 1000;
 const SEGMENT_TRIES_MAX = 3;
 const FULL_RETRY_MAX_MS = 600_000;
 const CLEAN_UP_MS = 3_600_000;
+const CLEAN_UP_RETRY_MS = 60_000;
 
 /** Ends only by throwing: when the run is aborted, or when the job should move to another node. */
 export async function runContinuous(run: JobRun): Promise<never> {
@@ -55,7 +58,12 @@ async function restart(run: JobRun, reason: string): Promise<Omit<JobChain, 'las
   if (chain !== undefined) {
     reached('backup: a continuous backup began a new chain');
     run.host.env.log.warn({ location, reason }, 'backup: starting a new chain with a full backup');
-    await run.update((job) => ({ ...job, chain: undefined, restart: reason }));
+    await run.update((job) => ({
+      ...job,
+      chain: undefined,
+      damage: currentDamage(job),
+      restart: reason,
+    }));
   }
   return run.newChain();
 }
@@ -69,8 +77,10 @@ class ChainWriter {
   #end: ChainEnd;
   #lastFull: Written | undefined;
   #lastSegment: Written | undefined;
-  /** True while a lost file keeps new segments from being restorable. */
-  #isCut = false;
+  /** The monotonic time of the next clean-up, and the retention of the last one. */
+  #cleanUp: { readonly dueMs: number; readonly keepMs: number | undefined } | undefined;
+  #cleanUpRetryMs = CLEAN_UP_RETRY_MS;
+  #isCleaning = false;
 
   constructor(run: JobRun, chain: Omit<JobChain, 'lastFull'> & Partial<JobChain>) {
     this.#run = run;
@@ -105,7 +115,7 @@ class ChainWriter {
     for (let failures = 0, isTaken = false; ;) {
       const { number } = this.#end;
       try {
-        if (isTaken) this.#end = await run.storedEnd(this.#chain.name, this.#end, false);
+        if (isTaken) this.#end = await run.storedEnd(this.#chain.name, this.#end);
         await this.#followFeed();
       } catch (error) {
         this.#archive.signal.throwIfAborted();
@@ -114,7 +124,9 @@ class ChainWriter {
         isTaken = error instanceof ManifestTaken;
         // The other writer was an earlier runner, or an earlier try whose outcome was unknown.
         if (isTaken && failures < SEGMENT_TRIES_MAX) continue;
-        if (failures >= SEGMENT_TRIES_MAX && !run.isTakingFull) throw error;
+        // A clean-up must get the time to make room in a full store.
+        const isBusy = run.isTakingFull || (this.#isCleaning && isStoreFull(error));
+        if (failures >= SEGMENT_TRIES_MAX && !isBusy) throw error;
         await this.#fail('segment', error, RETRY_MS);
       }
     }
@@ -156,35 +168,16 @@ class ChainWriter {
 
   async #takeFulls(): Promise<never> {
     const run = this.#run;
-    const { clock } = run.host.env;
-    let cleaned = { atMs: -Infinity, keepMs: run.job.keepMs };
+    const checks = new CheckSchedule(run.host.env, { scrubs: true });
     let isFirst = this.#lastFull === undefined;
     for (let retryMs = RETRY_MS; ; isFirst = false) {
-      const { keepMs } = run.job;
       try {
-        const isCleanUpDue = clock.monotonicMs() > cleaned.atMs + CLEAN_UP_MS;
-        if (!isFirst && (isCleanUpDue || cleaned.keepMs !== keepMs)) {
-          cleaned = { atMs: clock.monotonicMs(), keepMs };
-          const chains = await run.cleanUp(this.#archive, this.#chain.name, keepMs);
-          this.#isCut = chains.some((chain) => chain.name === this.#chain.name && isCut(chain));
-        }
-        if (!this.#isFullDue()) {
-          this.#errors.full = undefined;
-          await run.wakeup.wait(RETRY_MS, this.#archive.signal);
-          continue;
-        }
-        cleaned.atMs = -Infinity;
-        const { ts } = this.#end;
-        this.#lastFull = await run.takeFull(
-          this.#archive,
-          this.#chain.name,
-          ts,
-          isFirst ? ts : undefined,
-        );
-        this.#isCut = false;
+        if (!isFirst) await this.#cleanUpIfDue();
+        if (this.#isFullDue()) await this.#takeFull(isFirst);
+        else if (checks.isDue) await this.#check(checks);
+        else await run.wakeup.wait(RETRY_MS, this.#archive.signal);
         this.#errors.full = undefined;
         retryMs = RETRY_MS;
-        await this.#record();
       } catch (error) {
         this.#archive.signal.throwIfAborted();
         await this.#fail('full', error, retryMs);
@@ -193,10 +186,49 @@ class ChainWriter {
     }
   }
 
+  async #takeFull(isFirst: boolean): Promise<void> {
+    this.#cleanUp = undefined;
+    const { ts } = this.#end;
+    const { name } = this.#chain;
+    this.#lastFull = await this.#run.takeFull(this.#archive, name, ts, isFirst ? ts : undefined);
+    this.#errors.full = undefined;
+    await this.#record();
+  }
+
+  /** Damage hides the restorable point, and makes a full backup due. */
+  async #check(checks: CheckSchedule): Promise<void> {
+    const run = this.#run;
+    const point = { chain: this.#chain.name, fullTs: must(this.#lastFull).ts, end: this.#end };
+    const check = await checks.run(this.#archive, point);
+    if (check.damage === undefined) return;
+    const fields = { location: run.job.location, reason: check.damage.message };
+    run.host.env.log.warn(fields, 'backup: taking a full backup to replace damaged files');
+    await run.update((job) => withDamage(job, check));
+  }
+
+  async #cleanUpIfDue(): Promise<void> {
+    const run = this.#run;
+    const { clock } = run.host.env;
+    const { keepMs } = run.job;
+    const planned = this.#cleanUp;
+    if (planned !== undefined && planned.keepMs === keepMs && clock.monotonicMs() < planned.dueMs)
+      return;
+    this.#isCleaning = true;
+    try {
+      await run.cleanUp(this.#archive, this.#chain.name, keepMs);
+    } finally {
+      this.#isCleaning = false;
+    }
+    const hasFailed = run.job.retentionError !== undefined;
+    const pauseMs = hasFailed ? this.#cleanUpRetryMs : CLEAN_UP_MS;
+    this.#cleanUpRetryMs = hasFailed ? Math.min(2 * pauseMs, CLEAN_UP_MS) : CLEAN_UP_RETRY_MS;
+    this.#cleanUp = { dueMs: clock.monotonicMs() + pauseMs, keepMs };
+  }
+
   #isFullDue(): boolean {
     const { fullEveryMs, wantedFullTs = TS_ZERO } = this.#run.job;
     const last = this.#lastFull?.ts;
-    if (last === undefined || this.#isCut || last < wantedFullTs) return true;
+    if (last === undefined || last < wantedFullTs) return true;
     return (this.#end.ts - last) / TICKS_PER_MS >= must(fullEveryMs);
   }
 
@@ -224,7 +256,7 @@ class ChainWriter {
       if (lastFull === undefined) return { ...job, error };
       const chain = { ...this.#chain, end: this.#end, lastFull };
       const written = segment !== undefined && segment.ts > lastFull.ts ? segment : lastFull;
-      const isNewest = !this.#isCut && written.ts >= (job.newest?.ts ?? TS_ZERO);
+      const isNewest = written.ts >= (job.newest?.ts ?? TS_ZERO);
       const newest = isNewest ? written : job.newest;
       const isConfirmed = written.ts >= job.wantedTs;
       return { ...job, error, chain, newest, pending: isConfirmed ? undefined : job.pending };

@@ -1,13 +1,14 @@
 /**
  * Keeps the state of the cluster's backup jobs in memory, so that a status request never waits for a range, a node or a
  * store. The rows are those that the scheduler has read last. The monitor asks the nodes for their progress only while
- * a job or a restore is active.
+ * a job or a restore is active. The node samples its own status regularly, which also starts the checks of idle jobs.
  */
 import type { BackupJobStatus } from '../../base/kv/backups.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
 import { sleep } from './backup-host.ts';
+import type { JobChecks } from './job-checks.ts';
 import type { Job } from './job-rows.ts';
 import type { JobScheduler } from './job-scheduler.ts';
 import { jobStatuses } from './job-status.ts';
@@ -26,6 +27,7 @@ export interface MonitoredJob extends Omit<BackupJobStatus, 'restorableTo' | 're
 export class JobMonitor {
   readonly #host: BackupHost;
   readonly #scheduler: JobScheduler;
+  readonly #checks: JobChecks;
   readonly #abort = new AbortController();
   #rows: readonly Job[] | undefined;
   #readAtMs = 0;
@@ -33,9 +35,10 @@ export class JobMonitor {
   #activityTs = TS_ZERO;
   #isPolling = false;
 
-  constructor(host: BackupHost, scheduler: JobScheduler) {
+  constructor(host: BackupHost, scheduler: JobScheduler, checks: JobChecks) {
     this.#host = host;
     this.#scheduler = scheduler;
+    this.#checks = checks;
     scheduler.onRead = (rows) => {
       this.#rows = rows;
       this.#readAtMs = host.env.clock.monotonicMs();
@@ -53,6 +56,7 @@ export class JobMonitor {
     if (rows.length > 0 && env.clock.monotonicMs() - this.#readAtMs > REREAD_MS) {
       this.#scheduler.refresh();
     }
+    this.#checks.checkIdle(rows, this.#abort.signal);
     return jobStatuses(rows, this.#activity).map(({ restorableTo, resolved, ...job }) => ({
       ...job,
       restorableAgeMs: ageMsOf(restorableTo, kv.now()),

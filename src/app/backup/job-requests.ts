@@ -4,25 +4,27 @@
  */
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { exists, randomName, uninterruptible } from '../../../storage/backup/archive.ts';
-import { listChains } from '../../../storage/backup/chains.ts';
 import { sha256 } from '../../../storage/backup/encryption.ts';
-import { jobMarkerName, sourceOfChain } from '../../../storage/backup/names.ts';
+import { jobMarkerName } from '../../../storage/backup/names.ts';
+import type { Retention } from '../../../storage/backup/retention.ts';
+import { applyRetention } from '../../../storage/backup/retention.ts';
 import type { BackupRequest, BackupResult } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
-import { protectionOwner } from './backup-host.ts';
-import type { Job, JobRows, Written } from './job-rows.ts';
+import { isStoreFull, protectionOwner } from './backup-host.ts';
+import { checkChain, withDamage } from './job-checks.ts';
+import type { Job, JobRows, JobSettings, Written } from './job-rows.ts';
+import { currentDamage, restorablePoint } from './job-rows.ts';
 import { checkAccess, checkChainKey } from './job-run.ts';
 import type { JobScheduler } from './job-scheduler.ts';
+import { settingsFor } from './job-settings.ts';
 
 const ACTIVE_JOBS_MAX = 8;
 /** Beyond this many rows, the oldest finished jobs are forgotten and their protections are released. */
 const JOB_ROWS_MAX = 64;
-const DAY_MS = 86_400_000;
-const CONTINUOUS_DEFAULTS = { fullEveryMs: DAY_MS, keepMs: 14 * DAY_MS };
 const POLL_MS = 200;
 /** A statement fails, and leaves its job running, if it cannot read the job's row for this long. */
 const UNAVAILABLE_MS = 30_000;
@@ -46,15 +48,17 @@ export class JobRequests {
     const { store, signal } = archive;
     const { jobs } = await this.#rows.list(signal);
     const before = jobs.find(({ location }) => location === store.location);
-    const request = withDefaults(asked, before);
-    if (request.key !== undefined) await archive.ports.key(request.key);
-    if (before !== undefined) await checkChainKey(archive, { ...before, key: request.key });
-    if (before?.state === 'active') {
-      if (before.kind !== 'continuous' || before.pending !== undefined) throw inUse(before);
+    const isActive = before?.state === 'active';
+    if (isActive && (before.kind !== 'continuous' || before.pending !== undefined))
+      throw inUse(before);
+    const source = before?.source ?? (await this.#rows.source(signal, undefined));
+    const { settings, notices, warnings } = await settingsFor(archive, asked, before, source);
+    if (before !== undefined) await checkChainKey(archive, { ...before, key: settings.key });
+    if (isActive) {
       const isSame =
-        request.key === before.key && (await exists(archive, jobMarkerName(before.id)));
-      if (isSame) return this.#join(archive, before, request);
-      if (request.kind !== 'continuous') {
+        settings.key === before.key && (await exists(archive, jobMarkerName(before.id)));
+      if (isSame) return this.#join(archive, before, settings);
+      if (settings.kind !== 'continuous') {
         await checkAccess(archive, before);
         throw inUse(before);
       }
@@ -62,9 +66,40 @@ export class JobRequests {
       const message = `cannot run more than ${ACTIVE_JOBS_MAX} backup jobs at once`;
       throw new BackupError('in_use', message, 'Wait for a job to end, or use CANCEL BACKUP.');
     }
-    const result = await this.#start(archive, request, before);
+    const ended = await this.#start(archive, settings, before).catch(async (error: unknown) => {
+      if (!isStoreFull(error)) throw error;
+      await this.#makeRoom(archive, error, {
+        source,
+        current: before?.chain?.name,
+        keepMs: settings.keepMs,
+      });
+      return this.#start(archive, settings, before);
+    });
     await this.#forgetOldest(jobs, store.location, signal);
-    return result;
+    if (ended.restart !== undefined) notices.push(`took a full backup, because ${ended.restart}`);
+    return resultOf(ended, ended.newest, notices, warnings);
+  }
+
+  /** Removes the expired backups that an intact one has replaced. Throws `full` if there are none. */
+  async #makeRoom(
+    archive: Archive,
+    full: BackupError,
+    {
+      source,
+      current,
+      keepMs,
+    }: Pick<Retention, 'current' | 'keepMs'> & { source: string | undefined },
+  ): Promise<void> {
+    if (source === undefined || keepMs === undefined) throw full;
+    const { ts: now } = await this.#rows.list(archive.signal);
+    const hasExpired = await applyRetention(archive, { source, current, now, keepMs }).catch(
+      (error: unknown) => {
+        if (!(error instanceof BackupError)) throw error;
+        const hint = `Expired backups could not be removed: ${error.message}. ${full.hint}`;
+        throw new BackupError(full.code, full.message, hint);
+      },
+    );
+    if (!hasExpired) throw full;
   }
 
   /** Returns false if the location has no job. */
@@ -106,19 +141,15 @@ export class JobRequests {
     const untilMs = clock.monotonicMs() + CATCH_UP_MS;
     return this.#waitFor(location, signal, (row) => {
       if (row?.state !== 'active' || clock.monotonicMs() >= untilMs) return true;
-      return (row.newest?.ts ?? TS_ZERO) >= ts || row.error !== undefined;
+      return (restorablePoint(row)?.ts ?? TS_ZERO) >= ts || row.error !== undefined;
     });
   }
 
-  async #start(
-    archive: Archive,
-    request: BackupRequest,
-    before: Job | undefined,
-  ): Promise<BackupResult> {
+  /** Creates a job, and returns its row once its first backup is durable. */
+  async #start(archive: Archive, request: JobSettings, before: Job | undefined): Promise<Job> {
     const { store, signal } = archive;
     const { location } = store;
     const source = await this.#rows.source(signal, this.#newSource(archive));
-    const warnings = before === undefined ? await foreignChains(archive, source) : [];
     const id = randomName(archive);
     let isKept = false;
     try {
@@ -127,7 +158,7 @@ export class JobRequests {
         if (row?.id === id) return row;
         if (row?.state === 'active' && row.id !== before?.id) throw inUse(row);
         const previous = row && { ...row, runner: undefined, pending: undefined };
-        const { chain, newest } = row ?? {};
+        const { chain, newest, damage } = row ?? {};
         const first = {
           state: 'active',
           heartbeat: TS_ZERO,
@@ -136,7 +167,7 @@ export class JobRequests {
         } as const;
         // Naming this node as the runner keeps the others from claiming the job first.
         const runner = { nodeId: this.#host.kv.nodeId, token: id };
-        return { ...request, ...first, location, id, source, runner, chain, newest };
+        return { ...request, ...first, location, id, source, runner, chain, newest, damage };
       });
       isKept = request.kind === 'continuous';
       await this.#scheduler.stopRun(location, before?.id ?? '');
@@ -145,7 +176,7 @@ export class JobRequests {
       const ended = await this.#waitForFirst(job, signal);
       if (ended.kind !== 'continuous') await this.#scheduler.whenEnded(location);
       if (before?.state === 'active') await this.#removeMarker(before);
-      return resultOf(ended, ended.newest, warnings);
+      return ended;
     } catch (error) {
       const isLeft = signal.aborted && (isKept || this.isLeaving);
       if (!isLeft) await this.#withdraw(uninterruptible(archive), id).catch(() => undefined);
@@ -175,22 +206,26 @@ export class JobRequests {
   }
 
   /** Lets a continuous job serve the statement: it takes the new options, or writes a segment or a full backup now. */
-  async #join(
-    { store, signal }: Archive,
-    before: Job,
-    request: BackupRequest,
-  ): Promise<BackupResult> {
+  async #join(archive: Archive, before: Job, request: JobSettings): Promise<BackupResult> {
+    const { store, signal } = archive;
     const { location } = store;
     const isFull = request.kind === 'full' || request.kind === 'standalone';
+    const check =
+      isFull || before.chain === undefined ? undefined : await checkChain(archive, before.chain);
     const job = await this.#rows.update(location, signal, (row, now): Job => {
       if (row?.id !== before.id) throw failureOf(undefined);
-      const changed = { ...row, wantedTs: now, wantedFullTs: isFull ? now : row.wantedFullTs };
+      const checked = check === undefined ? row : withDamage(row, check);
+      const changed = {
+        ...checked,
+        wantedTs: now,
+        wantedFullTs: isFull ? now : checked.wantedFullTs,
+      };
       return request.kind === 'continuous' ? { ...changed, ...request } : changed;
     });
     this.#scheduler.forgetFailure(location);
     void this.#scheduler.announce();
     const writtenBy = (row: Job | undefined): Written | undefined => {
-      const written = isFull ? row?.chain?.lastFull : row?.newest;
+      const written = isFull ? row?.chain?.lastFull : restorablePoint(row);
       return written !== undefined && written.ts >= job.wantedTs ? written : undefined;
     };
     const { clock } = this.#host.env;
@@ -205,9 +240,14 @@ export class JobRequests {
     );
     const written = writtenBy(row);
     if (row === undefined || written === undefined) throw failureOf(row);
-    const result = resultOf(row, written, []);
-    const notice = `the continuous backup to "${location}" took this backup, and keeps its own options`;
-    return { ...result, notice: request.kind === 'continuous' ? undefined : notice };
+    const notices: string[] = [];
+    if (request.kind !== 'continuous')
+      notices.push(
+        `the continuous backup to "${location}" took this backup, and keeps its own options`,
+      );
+    const damage = isFull ? undefined : currentDamage(job);
+    if (damage !== undefined) notices.push(`took a full backup, because ${damage.message}`);
+    return resultOf(row, written, notices, []);
   }
 
   async #waitFor(
@@ -235,7 +275,7 @@ export class JobRequests {
   async #withdraw({ store, signal }: Archive, id: string): Promise<void> {
     const { location } = store;
     const job = await this.#rows.update(location, signal, (row) =>
-      row?.id === id && row.pending !== undefined ? row.pending.previous : row,
+      row?.id === id && row.pending !== undefined ? previousOf(row) : row,
     );
     if (job?.id === id) return;
     await this.#scheduler.stopRun(location, id);
@@ -272,36 +312,22 @@ export class JobRequests {
   }
 }
 
-/** A backup that continues a chain keeps its key, so that omitting the option never turns encryption off. */
-function withDefaults(asked: BackupRequest, before: Job | undefined): BackupRequest {
-  const running = before?.state === 'active' ? before : undefined;
-  const isContinuing = asked.kind === 'incremental' || asked.kind === 'continuous';
-  const inherited = running ?? (isContinuing ? (before?.chain ?? before) : undefined);
-  const key = asked.key ?? inherited?.key;
-  if (asked.kind !== 'continuous') return { ...asked, key };
-  const { fullEveryMs, keepMs } = running ?? CONTINUOUS_DEFAULTS;
-  return {
-    kind: asked.kind,
-    key,
-    fullEveryMs: asked.fullEveryMs ?? fullEveryMs,
-    keepMs: asked.keepMs ?? keepMs,
-  };
+/** Returns the row that a pending job has replaced, with the damage that the job has found since. */
+function previousOf({ pending, damage }: Job): Job | undefined {
+  return pending?.previous && { ...pending.previous, damage };
 }
 
-async function foreignChains(archive: Archive, source: string): Promise<string[]> {
-  const chains = await listChains(archive);
-  if (!chains.some((each) => each.isEstablished && sourceOfChain(each.name) !== source)) return [];
-  return [
-    `"${archive.store.location}" also holds backups of another cluster, which this cluster will neither change nor expire`,
-  ];
-}
-
-function resultOf(job: Job, written: Written | undefined, warnings: string[]): BackupResult {
+function resultOf(
+  job: Job,
+  written: Written | undefined,
+  notices: readonly string[],
+  warnings: readonly string[],
+): BackupResult {
   if (written === undefined) throw failureOf(job);
-  const { location, restart } = job;
+  const { location, retentionError } = job;
   const { kind, ts, sizeBytes } = written;
-  const notice = restart === undefined ? undefined : `took a full backup, because ${restart}`;
-  return { location, kind, restorableTo: ts, sizeBytes, notice, warnings };
+  const all = retentionError === undefined ? warnings : [...warnings, retentionError];
+  return { location, kind, restorableTo: ts, sizeBytes, notices, warnings: all };
 }
 
 function failureOf(job: Job | undefined): Error {
@@ -317,7 +343,7 @@ function inUse({ location, kind, pending }: Job): BackupError {
       ? `a continuous backup with another key is writing to "${location}"`
       : `another backup to "${location}" is in progress`,
     isRunning
-      ? 'Omit the option "key", or use another location.'
+      ? 'Omit the options "key" and "unencrypted", or use another location.'
       : 'Wait until SHOW BACKUP JOBS shows that it is done, or end it with CANCEL BACKUP.',
   );
 }

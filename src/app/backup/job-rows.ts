@@ -2,6 +2,7 @@
  * Stores backup jobs as JSON rows in the system span, one for each location. A row outlives its job, because it names
  * the chain that the next incremental backup continues.
  */
+import type { ScrubPosition } from '../../../storage/backup/point-check.ts';
 import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { must } from '../../base/assert.ts';
 import { asBuffer } from '../../base/bytes.ts';
@@ -34,6 +35,24 @@ export interface JobChain {
   /** The place of the next segment. The store may be ahead, if a writer died before it updated the row. */
   readonly end: ChainEnd;
   readonly lastFull: Written;
+  /** Where the next incremental backup continues to verify checksums. */
+  readonly scrubFrom?: ScrubPosition | undefined;
+}
+
+/** A damaged or missing file that the newest point needed. */
+export interface Damage {
+  readonly manifest: string;
+  readonly message: string;
+  /** The time of the full backup that the point was based on. A later full backup makes the damage obsolete. */
+  readonly fullTs: Timestamp;
+}
+
+export interface JobSettings extends Pick<
+  BackupRequest,
+  'kind' | 'fullEveryMs' | 'keepMs' | 'key'
+> {
+  /** The retention that a superuser last set for the location. Unlike `keepMs`, it removes nothing. */
+  readonly lastKeepMs?: number | undefined;
 }
 
 export interface JobError {
@@ -43,7 +62,7 @@ export interface JobError {
   readonly ts: Timestamp;
 }
 
-export interface Job extends BackupRequest {
+export interface Job extends JobSettings {
   readonly location: string;
   /** A random name for the BACKUP statement that created the job, and for its marker in the store. */
   readonly id: string;
@@ -59,8 +78,11 @@ export interface Job extends BackupRequest {
   readonly wantedFullTs?: Timestamp | undefined;
   /** A chain that has a full backup. */
   readonly chain?: JobChain | undefined;
-  /** The newest restorable point at the location. */
+  /** The newest backup at the location. See `restorablePoint`. */
   readonly newest?: Written | undefined;
+  readonly damage?: Damage | undefined;
+  /** Why the last attempt to remove expired files failed. */
+  readonly retentionError?: string | undefined;
   readonly error?: JobError | undefined;
   /** Why the job could not continue its chain. */
   readonly restart?: string | undefined;
@@ -71,6 +93,16 @@ export interface Job extends BackupRequest {
 export interface JobsAt {
   readonly ts: Timestamp;
   readonly jobs: readonly Job[];
+}
+
+/** Returns the damage that keeps the job's newest backup from being restored. */
+export function currentDamage({ newest, chain, damage }: Job): Damage | undefined {
+  const full = newest?.kind === 'full' ? newest : chain?.lastFull;
+  return damage !== undefined && (full?.ts ?? 0) <= damage.fullTs ? damage : undefined;
+}
+
+export function restorablePoint(job: Job | undefined): Written | undefined {
+  return job === undefined || currentDamage(job) !== undefined ? undefined : job.newest;
 }
 
 function keyOf(location: string): Key {

@@ -6,13 +6,13 @@
  */
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { exists, randomName } from '../../../storage/backup/archive.ts';
-import type { Chain } from '../../../storage/backup/chains.ts';
 import { isUnreadable, listChains } from '../../../storage/backup/chains.ts';
 import type { NamedKey } from '../../../storage/backup/encryption.ts';
 import type { ChainTarget } from '../../../storage/backup/file-writer.ts';
 import type { Header } from '../../../storage/backup/manifest.ts';
 import { ManifestReader } from '../../../storage/backup/manifest.ts';
 import { chainName, jobMarkerName } from '../../../storage/backup/names.ts';
+import type { PointCheck } from '../../../storage/backup/point-check.ts';
 import { applyRetention } from '../../../storage/backup/retention.ts';
 import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { writeFull } from '../../../storage/backup/writers.ts';
@@ -30,6 +30,7 @@ import type { BackupHost } from './backup-host.ts';
 import { Wakeup, archiveAt, messageOf, protectionOwner } from './backup-host.ts';
 import type { FeedSegments } from './feed-segments.ts';
 import { scanAll } from './full-scan.ts';
+import { checkChain, withDamage } from './job-checks.ts';
 import type { Job, JobChain, JobError, JobRows, Written } from './job-rows.ts';
 
 /** A full backup that makes progress renews its protection at this interval. */
@@ -155,7 +156,8 @@ export class JobRun {
   }
 
   targetOf(chain: string): ChainTarget {
-    return { chain, clusterId: this.host.clusterId, key: this.#key };
+    const keepMs = (): number | undefined => this.#job.lastKeepMs ?? this.#job.keepMs;
+    return { chain, clusterId: this.host.clusterId, key: this.#key, keepMs };
   }
 
   /** Returns the chain that the job can continue. Throws `ChainEnded` if there is none. */
@@ -165,21 +167,36 @@ export class JobRun {
     if (chain.key !== key) throw new ChainEnded('the previous backup has another key');
     if (chain.recovery !== (await this.#rows.recovery(this.signal)))
       throw new ChainEnded('the cluster has been recovered since the previous backup');
-    const end = checksFiles ? await this.storedEnd(chain.name, chain.end, true) : chain.end;
     // Only progress renews the protection. Otherwise a job that keeps failing would hold back history forever.
     const owner = protectionOwner(this.#job.location);
     const protections = await this.host.kv.protections.list(this.signal);
     if (!protections.some((each) => each.owner === owner && each.lost === undefined))
       throw new ChainEnded(HISTORY_GONE);
-    return { ...chain, end };
+    return checksFiles ? this.#checked(chain) : chain;
+  }
+
+  async #checked(chain: JobChain): Promise<JobChain> {
+    const { damage } = this.#job;
+    if (damage !== undefined && damage.fullTs >= chain.lastFull.ts)
+      throw new ChainEnded(damage.message);
+    const { scrubFrom } = await this.#requireIntact(chain);
+    return { ...chain, end: await this.storedEnd(chain.name, chain.end), scrubFrom };
+  }
+
+  /** Records any damage, and then throws `ChainEnded`. */
+  async #requireIntact(chain: JobChain): Promise<PointCheck> {
+    const check = await checkChain(this.archive, chain);
+    if (check.damage === undefined) return check;
+    await this.update((job) => withDamage(job, check));
+    throw new ChainEnded(check.damage.message);
   }
 
   /** Returns the end of the chain in the store, which must have reached `known`. */
-  async storedEnd(name: string, known: ChainEnd, needsFull: boolean): Promise<ChainEnd> {
+  async storedEnd(name: string, known: ChainEnd): Promise<ChainEnd> {
     const [chain] = await listChains(this.archive, name);
-    if (chain?.end === undefined || chain.end.number < known.number || (needsFull && isCut(chain)))
-      throw new ChainEnded('files of the previous backup are missing or damaged');
-    return chain.end;
+    if (chain?.end !== undefined && chain.end.number >= known.number) return chain.end;
+    if (this.#job.chain?.name === name) await this.#requireIntact(this.#job.chain);
+    throw new ChainEnded('files of the previous backup are missing or damaged');
   }
 
   /** Protects the history from now on, and returns a chain that begins now. */
@@ -243,7 +260,9 @@ export class JobRun {
     }
   }
 
-  /** The stored size counts old versions and overhead, so it is scaled by what the keys below `reached` have yielded. */
+  /**
+   * The stored size counts old versions and overhead, so it is scaled by what the keys below `reached` have yielded.
+   */
   async #estimateTotal(reached: Key): Promise<void> {
     const { progress, host } = this;
     const { doneBytes } = progress;
@@ -255,29 +274,25 @@ export class JobRun {
     if (this.isTakingFull) progress.totalBytes = Math.round(doneBytes + ahead * ratio);
   }
 
-  /**
-   * Removes expired backups and orphaned files, and returns the chains as they were before. Failures are only logged.
-   */
+  /** Removes expired backups and orphaned files. A failure does not stop the job, but is shown in its row. */
   async cleanUp(
     archive: Archive,
     current: string | undefined,
     keepMs: number | undefined,
-  ): Promise<readonly Chain[]> {
+  ): Promise<void> {
     const { location, source } = this.#job;
+    let retentionError: string | undefined;
     try {
       const { ts: now } = await this.#rows.list(archive.signal);
       const confirmWriter = (): Promise<void> => this.update((job) => job);
-      return await applyRetention(archive, { source, current, now, keepMs, confirmWriter });
+      await applyRetention(archive, { source, current, now, keepMs, confirmWriter });
     } catch (error) {
       archive.signal.throwIfAborted();
       const fields = { location, error: messageOf(error) };
       this.host.env.log.warn(fields, 'backup: could not remove expired files');
-      return [];
+      retentionError = `could not remove expired backups from "${location}": ${fields.error}`;
     }
+    if (retentionError !== this.#job.retentionError)
+      await this.update((job) => ({ ...job, retentionError }));
   }
-}
-
-/** Checks whether a missing file keeps the chain's newest time from being restored. */
-export function isCut({ intervals, newestTs }: Chain): boolean {
-  return intervals.at(-1)?.to !== newestTs;
 }

@@ -1,6 +1,7 @@
 /** Combines the job rows with the live progress that the nodes report. */
 import type { BackupJobStatus } from '../../base/kv/backups.ts';
 import type { Job } from './job-rows.ts';
+import { currentDamage, restorablePoint } from './job-rows.ts';
 import type { Activity } from './questions.ts';
 
 export function jobStatuses(
@@ -36,14 +37,18 @@ function progressOf(
 }
 
 function statusOf(job: Job, activity: readonly Activity[]): BackupJobStatus {
-  const { location, kind, state, runner, newest, chain, restart } = job;
+  const { location, kind, state, runner, chain, restart, retentionError } = job;
+  const damage = currentDamage(job);
+  const problemText = damage?.message ?? retentionError;
   const fixed = {
     location,
     kind: kind === 'standalone' ? 'full' : kind,
-    restorableTo: newest?.ts,
+    restorableTo: restorablePoint(job)?.ts,
+    problem:
+      damage !== undefined ? 'damaged' : retentionError === undefined ? undefined : 'retention',
   } as const;
   if (state !== 'active')
-    return { ...fixed, state, ...progressOf(undefined), error: job.error?.message };
+    return { ...fixed, state, ...progressOf(undefined), error: job.error?.message ?? problemText };
   const live = activity.find(({ role, nodeId }) => role === 'runner' && nodeId === runner?.nodeId);
   const unable = live === undefined ? activity.find(({ role }) => role === 'unable') : undefined;
   const error = job.error?.message ?? live?.error ?? unable?.error ?? undefined;
@@ -52,6 +57,6 @@ function statusOf(job: Job, activity: readonly Activity[]): BackupJobStatus {
     ...fixed,
     state: error !== undefined ? 'retrying' : live === undefined ? 'waiting' : 'running',
     ...progressOf(live),
-    error: error ?? (isRestarting ? `taking a new full backup, because ${restart}` : undefined),
+    error: error ?? (isRestarting ? `taking a new full backup, because ${restart}` : problemText),
   };
 }

@@ -21,10 +21,10 @@ type Outcome = Pick<Job, 'chain' | 'newest' | 'restart'>;
 export async function runOneOff(run: JobRun, isTakeover: boolean): Promise<void> {
   const { archive, host, signal } = run;
   try {
-    if (isTakeover) await run.cleanUp(archive, run.job.chain?.name, undefined);
+    if (isTakeover) await retrying(run, () => run.cleanUp(archive, run.job.chain?.name, undefined));
     const outcome = await retrying(run, () => takeBackup(run));
     await retrying(run, () => run.update((job) => ({ ...job, ...outcome, pending: undefined })));
-    await run.cleanUp(archive, outcome.chain?.name, run.job.keepMs);
+    await retrying(run, () => run.cleanUp(archive, outcome.chain?.name, run.job.keepMs));
     await retrying(run, () => finish(run, { state: 'done', error: undefined }));
   } catch (error) {
     signal.throwIfAborted();

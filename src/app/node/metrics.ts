@@ -109,8 +109,11 @@ export const STATUS_GAUGES: readonly Gauge[] = [
   ],
   [
     'quorate_backup_jobs_failing',
-    'Backup jobs of the cluster that have failed or are retrying after an error.',
-    (s) => (s.backups ?? []).filter(({ state }) => ['failed', 'retrying'].includes(state)).length,
+    'Backup jobs of the cluster that have failed, are retrying, have damaged files or cannot remove expired ones.',
+    (s) =>
+      (s.backups ?? []).filter(
+        ({ state, problem }) => ['failed', 'retrying'].includes(state) || problem !== undefined,
+      ).length,
   ],
   [
     'quorate_subscription_info',

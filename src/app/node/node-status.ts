@@ -137,8 +137,8 @@ function rangeStatus({ state, raft }: RaftGroup, why: string | undefined): Range
 }
 
 function backupStatus(job: MonitoredJob): BackupStatus {
-  const { location, kind, state, restorableAgeMs, feedLagMs } = job;
-  return { location, kind, state, restorableAgeMs, feedLagMs };
+  const { location, kind, state, problem, restorableAgeMs, feedLagMs } = job;
+  return { location, kind, state, problem, restorableAgeMs, feedLagMs };
 }
 
 function countersOf(node: NodeParts): Readonly<Record<string, number>> {

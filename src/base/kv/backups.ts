@@ -11,6 +11,9 @@ import type { PackedRows } from '../packed-rows.ts';
 import type { Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 
+/** A restore raises the cluster's clock to the end of the backup, but by no more than this. */
+export const CLOCK_AHEAD_MAX_MS = 3_600_000;
+
 export type BackupErrorCode =
   /** The location is malformed, or outside of what the node's configuration allows. */
   | 'bad_location'
@@ -27,6 +30,8 @@ export type BackupErrorCode =
   | 'wrong_key'
   /** Another job or cluster is writing to the location. */
   | 'in_use'
+  /** The request needs a superuser. */
+  | 'not_allowed'
   | 'store_full'
   /** The store refused the node's credentials, or a directory's permissions did. */
   | 'store_denied'
@@ -44,6 +49,8 @@ export class BackupError extends QuorateError<BackupErrorCode> {
   }
 }
 
+export type BackupProblem = 'damaged' | 'retention';
+
 /** The state of a backup job or of a running restore, for `SHOW BACKUP JOBS`, metrics and warnings. */
 export interface BackupJobStatus {
   readonly location: string;
@@ -52,14 +59,17 @@ export interface BackupJobStatus {
   readonly state: 'waiting' | 'running' | 'retrying' | 'done' | 'failed';
   /** The node that runs the job. */
   readonly nodeId: NodeId | undefined;
-  /** The newest time to which the location can be restored. */
+  /** The newest time to which the location can be restored. Undefined while its files are known to be damaged. */
   readonly restorableTo: Timestamp | undefined;
   /** The resolved timestamp of a running job's feed. */
   readonly resolved: Timestamp | undefined;
   /** The progress of the running full backup or restore, in bytes of keys and values. The total is an estimate. */
   readonly doneBytes: number;
   readonly totalBytes: number;
+  /** Also describes the `problem`. */
   readonly error: string | undefined;
+  /** A problem that has not stopped the job: its newest backup is damaged, or expired files could not be removed. */
+  readonly problem?: BackupProblem | undefined;
 }
 
 export interface OpenOptions {
@@ -73,7 +83,10 @@ export interface OpenOptions {
 /** The catalog and the tables of a cluster as of one time. It is listed as a running restore until it is closed. */
 export interface BackupSnapshot {
   readonly ts: Timestamp;
-  /** The newest timestamp in the location. It is at or above `ts`. */
+  /**
+   * The newest timestamp that the backed-up cluster wrote to the location, and at least `ts`. Later backups do not
+   * count if they are more than `CLOCK_AHEAD_MAX_MS` in the future, because they were taken with a wrong clock.
+   */
   readonly endTs: Timestamp;
   readonly clusterId: string;
   /** The release that wrote the backup. Its rows and descriptors are in the stored format of that release. */
@@ -99,8 +112,12 @@ export interface BackupRequest {
   readonly fullEveryMs?: number | undefined;
   /** The period that stays restorable. Older backups are removed. */
   readonly keepMs?: number | undefined;
-  /** The name of a configured key. */
+  /** The name of a configured key. Defaults to the key of the location's backups. */
   readonly key?: string | undefined;
+  /** Writes without a key, even if the location has encrypted backups. */
+  readonly isUnencrypted?: boolean | undefined;
+  /** True if the user is not a superuser. The request then cannot weaken the location's settings. */
+  readonly isRestricted?: boolean | undefined;
 }
 
 export interface BackupResult {
@@ -109,7 +126,7 @@ export interface BackupResult {
   readonly kind: 'full' | 'incremental';
   readonly restorableTo: Timestamp;
   readonly sizeBytes: number;
-  readonly notice: string | undefined;
+  readonly notices: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -127,7 +144,7 @@ export interface BackupInterval {
 
 export interface BackupListing {
   readonly intervals: readonly BackupInterval[];
-  /** The missing and damaged manifests that the listing has met. It does not look at data files. */
+  /** The missing and damaged files that the listing has met. It does not read data files. */
   readonly problems: readonly BackupError[];
 }
 

@@ -33,9 +33,14 @@ const CREATE_FLAGS = {
   keep: {
     value: 'interval',
     description: 'How far back the location must stay restorable. Older backups are removed.',
-    shownDefault: '14 days with --continuous, otherwise forever',
+    shownDefault: 'with --continuous the last value but at least 14 days, otherwise forever',
   },
-  key: { value: 'name', description: "Encrypt with this key from the nodes' configuration." },
+  key: {
+    value: 'name',
+    description: "Encrypt with this key from the nodes' configuration.",
+    shownDefault: "the key of the location's backups",
+  },
+  unencrypted: { description: 'Use no key, even if the location has encrypted backups.' },
 } as const satisfies Flags;
 
 export type CreateFlags = FlagValues<typeof CREATE_FLAGS>;
@@ -65,10 +70,24 @@ const VERIFY_FLAGS = {
 
 export type VerifyFlags = FlagValues<typeof VERIFY_FLAGS>;
 
+const AS_OF_EXAMPLES = 'such as `2026-12-01 09:00Z`, or a time before now, such as `-2m`.';
+
+const TABLES_FLAGS = {
+  'as-of': {
+    value: 'time',
+    description: `Time whose tables are listed, ${AS_OF_EXAMPLES}`,
+    shownDefault: 'the newest restorable point',
+  },
+  key: READ_KEY_FLAG,
+  ...CLUSTER_FLAGS,
+} as const satisfies Flags;
+
+export type TablesFlags = FlagValues<typeof TABLES_FLAGS>;
+
 export const BACKUP: CommandDefinition = {
   name: 'backup',
   summary: 'Take, list, verify and cancel backups',
-  details: `Without a subcommand, this runs \`create\`. It requires a superuser. ${EXIT_CODES}`,
+  details: `Without a subcommand, this runs \`create\`. It requires a superuser, or a role that was granted backups. ${EXIT_CODES}`,
   examples: ['backup file:nightly', 'backup s3://bucket/prod --continuous', 'backup jobs'],
   defaultSubcommand: 'create',
   subcommands: [
@@ -94,6 +113,15 @@ export const BACKUP: CommandDefinition = {
       flags: LIST_FLAGS,
       run: async ({ flags, operands: [location = ''] }) =>
         (await import('../commands/backup.ts')).runList(location, flags),
+    }),
+    command({
+      name: 'tables',
+      summary: 'List the tables in a backup',
+      operands: LOCATION,
+      examples: ['backup tables file:nightly --as-of -2m'],
+      flags: TABLES_FLAGS,
+      run: async ({ flags, operands: [location = ''] }) =>
+        (await import('../commands/backup.ts')).runTables(location, flags),
     }),
     command({
       name: 'verify',
@@ -132,8 +160,7 @@ const RESTORE_FLAGS = {
   from: { value: 'location', description: LOCATION_TEXT, isRequired: true },
   'as-of': {
     value: 'time',
-    description:
-      'Time to restore, such as `2026-12-01 09:00Z`, or a time before now, such as `-2m`.',
+    description: `Time to restore, ${AS_OF_EXAMPLES}`,
     shownDefault: 'the newest restorable point',
   },
   key: READ_KEY_FLAG,

@@ -26,6 +26,10 @@ export function withOptions(options: StatementOptions): string {
   return given.length === 0 ? '' : ` WITH (${given.join(', ')})`;
 }
 
+export function asOfClause(time: string | undefined): string {
+  return time === undefined ? '' : ` AS OF SYSTEM TIME ${quoteLiteral(time)}`;
+}
+
 /** Returns the exit code. `job` selects the row of SHOW BACKUP JOBS that has the statement's progress. */
 export async function runBackupStatement(
   sql: string,

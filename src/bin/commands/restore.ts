@@ -3,7 +3,7 @@ import { quoteIdentifier, quoteLiteral } from '../../../sql/parser/print/print.t
 import type { RestoreFlags, RestoreTableFlags } from '../cli/backup-commands.ts';
 import { UsageError } from '../cli/flag-parser.ts';
 import type { StatementOptions } from './backup-statement.ts';
-import { runBackupStatement, withOptions } from './backup-statement.ts';
+import { asOfClause, runBackupStatement, withOptions } from './backup-statement.ts';
 
 export function runRestoreTables(
   names: readonly string[],
@@ -40,8 +40,7 @@ function runRestore(
   options: StatementOptions = {},
 ): Promise<number> {
   const { from, 'as-of': time, key } = flags;
-  const asOf = time === undefined ? '' : ` AS OF SYSTEM TIME ${quoteLiteral(time)}`;
-  const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOf}${withOptions({ key, ...options })}`;
+  const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOfClause(time)}${withOptions({ key, ...options })}`;
   return runBackupStatement(sql, flags, { kind: 'restore', location: from });
 }
 

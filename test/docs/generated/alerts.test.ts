@@ -87,7 +87,7 @@ const RULES: readonly Rule[] = [
   ['high-latency', 'warning', `${P95} > ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],
   ['high-latency', 'notice', `${P95} > ${T.latencyNoticeMs / 1000} <= ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],
   ...errorRules(),
-  ['backup-failing', 'warning', 'max by (job) (quorate_backup_jobs_failing) > 0', '1m', 'A backup job has failed or is retrying. Run "quorate backup jobs".'],
+  ['backup-failing', 'warning', 'max by (job) (quorate_backup_jobs_failing) > 0', '1m', 'A backup job has an error. Run "quorate backup jobs".'],
   ['backup-behind', 'warning', behind('quorate_backup_restorable_age_seconds'), '1m', `${BACKUP} is ${DURATION} behind.`],
   ['feed-behind', 'warning', behind('quorate_backup_feed_lag_seconds'), '1m', `${BACKUP} has a change feed that is ${DURATION} behind.`],
   ['subscription-stopped', 'warning', subscriptionIn('stopped'), '0m', `${SUBSCRIPTION} has stopped after an error. Run "quorate doctor".`],

@@ -136,6 +136,8 @@ it.each<[Partial<BackupStatus>, string | undefined]>([
   [{ restorableAgeMs: 86_400_000, kind: 'incremental', state: 'done' }, undefined],
   [{ restorableAgeMs: 300_000 }, 'the backup to file:a is 5 min behind'],
   [{ feedLagMs: 300_000 }, 'the backup to file:a has a change feed that is 5 min behind'],
+  [{ problem: 'damaged' }, 'the backup to file:a has a damaged or missing file'],
+  [{ problem: 'retention', state: 'done' }, 'the backup to file:a cannot remove expired files'],
   [{ state: 'retrying' }, 'the backup to file:a is retrying after an error'],
   [{ state: 'failed', kind: 'full' }, 'the backup to file:a has failed'],
 ])('diagnoses the backup job %j', (job, finding) => {

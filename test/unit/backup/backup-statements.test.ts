@@ -45,18 +45,22 @@ it('backs up rows that have no descriptor yet, but no dropped index', async () =
   expect((await backups.jobs(signal)).map((job) => job.kind)).toEqual(['full']);
 });
 
-it('notices that the last segment of a continuous backup is lost', async () => {
-  const { run, stores } = await start();
-  await run('CREATE TABLE t (id int PRIMARY KEY)');
-  await run("BACKUP TO 'file:a' WITH (continuous)");
-  await run("BACKUP TO 'file:a' WITH (incremental)");
-  const lost = must([...stores.objects.keys()].findLast((path) => /manifests.*segment/.test(path)));
-  stores.objects.delete(lost);
-  const error = { sqlState: 'XX001', message: expect.stringContaining(lost.slice(7)) as string };
-  await expect(run("VERIFY BACKUP 'file:a'")).rejects.toMatchObject(error);
-  await expect(run("RESTORE TABLE t AS u FROM 'file:a'")).rejects.toMatchObject(error);
-  await run("CANCEL BACKUP 'file:a'");
-});
+it.each(['VERIFY BACKUP', 'RESTORE TABLE t AS u FROM'])(
+  '%s notices a lost last segment',
+  async (verb) => {
+    const { run, stores } = await start();
+    await run('CREATE TABLE t (id int PRIMARY KEY)');
+    await run("BACKUP TO 'file:a' WITH (continuous)");
+    await run("BACKUP TO 'file:a' WITH (incremental)");
+    const lost = must(
+      [...stores.objects.keys()].findLast((path) => /manifests.*segment/.test(path)),
+    );
+    stores.objects.delete(lost);
+    const error = { sqlState: 'XX001', message: expect.stringContaining(lost.slice(7)) as string };
+    await expect(run(`${verb} 'file:a'`)).rejects.toMatchObject(error);
+    await run("CANCEL BACKUP 'file:a'");
+  },
+);
 
 interface Fixture {
   /** The statements that produced the backups. */

@@ -65,6 +65,7 @@ it('takes, lists, verifies and cancels backups', async () => {
   );
   expect(await quorate('backup', 'list', 'file:a')).toMatchObject(succeeds(/\| 1 +\| 1 +\|/));
   expect(await quorate('backup', 'verify', 'file:a', '--deep')).toMatchObject(succeeds(/files/));
+  expect(await quorate('backup', 'tables', 'file:a')).toMatchObject(succeeds(/Child +\| table/));
   expect(await quorate('backup', 'jobs')).toMatchObject(succeeds(/incremental \| done/));
   expect(await quorate('backup', 'cancel', 'file:a')).toMatchObject(succeeds(/^CANCEL BACKUP/));
   expect(await quorate('backup', 'cancel', 'file:a')).toEqual(fails(/no backup job.*\nHINT/));
@@ -81,6 +82,9 @@ it('quotes names, locations and options', async () => {
   const found = await client.execute('SELECT 1 FROM pg_database WHERE datname = $1', [ODD]);
   expect(found.rows).toHaveLength(1);
 
+  expect(await quorate('backup', 'file:c', '--key', 'k1', '--unencrypted')).toEqual(
+    fails(/cannot be used together/),
+  );
   expect(await quorate('backup', ODD)).toEqual(fails(/invalid backup location/));
   expect(await quorate('backup', 'file:c', '--key', ODD)).toEqual(
     fails(/key "it's .* is not configured/),

@@ -1,7 +1,10 @@
 /** Checks how the backup format handles damage, gaps, wrong keys, failed writes and rival writers. */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
+import type { Timestamp } from '../../../../src/base/timestamp.ts';
 import { sha256 } from '../../../../storage/backup/encryption.ts';
+import type { ScrubPosition } from '../../../../storage/backup/point-check.ts';
+import { checkPoint } from '../../../../storage/backup/point-check.ts';
 import { BackupModel, LOCATION } from '../../../support/backup-model.ts';
 
 function rows(tag: string, count = 12): Record<string, string> {
@@ -116,6 +119,36 @@ describe('reading', () => {
     }
   });
 
+  it('takes a changed format number for damage', async () => {
+    const { model } = await chain();
+    const { name } = await model.full();
+    model.change(name, (bytes) => bytes.fill('3', '{"format":'.length, '{"format":1'.length));
+    expect(await model.verify()).toEqual([name]);
+    expect(await model.restore()).toEqual(model.expected(model.now));
+  });
+
+  it.each([1, 200_000])(
+    'scrubs every file in turn with a budget of %d bytes',
+    async (budgetBytes) => {
+      const { model, full } = await chain({ key: 'k1' });
+      const point = { chain: model.target.chain, fullTs: 110 as Timestamp, end: model.end };
+      const files = model.files().filter((name) => name.startsWith('data/'));
+      expect(dataOf(model, full).length).toBeGreaterThan(1);
+      let scrubFrom: ScrubPosition | undefined;
+      for (const name of files.toReversed()) {
+        const undo = model.change(name, flip);
+        let found: string | undefined;
+        for (let checks = 0; found === undefined && checks < files.length; checks++) {
+          const check = await checkPoint(model.archive, point, { budgetBytes, scrubFrom });
+          expect(check.scrubbedBytes).toBeLessThan(budgetBytes + 65_536);
+          [found, scrubFrom] = [check.damage?.file, check.scrubFrom];
+        }
+        expect(found).toBe(name);
+        undo();
+      }
+    },
+  );
+
   it('refuses a newer format and the data of a newer release', async () => {
     const { model, full, segments } = await chain();
     for (const name of [full, ...segments]) {
@@ -161,7 +194,8 @@ describe('encryption', () => {
     const forger = new BackupModel({ stores: model.stores });
     Object.assign(forger, { now: model.now, end: model.end });
     forger.commit({ forged: '1' });
-    await forger.segment();
+    const { name } = await forger.segment();
+    expect(await model.verify()).toEqual([name]);
     await expect(model.restore()).rejects.toMatchObject(failure('damaged', 'not encrypted'));
   });
 });

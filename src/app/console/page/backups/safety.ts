@@ -35,9 +35,12 @@ export function safetyOf({ jobs, feeds, kept }: BackupLists): Safety {
   };
 }
 
-function troubleOf({ location, kind, state, restorableAgeMs = 0 }: BackupJob): string | undefined {
+function troubleOf(job: BackupJob): string | undefined {
+  const { location, kind, state, problem, restorableAgeMs = 0 } = job;
+  if (problem === 'damaged') return `The backup to ${location} has a damaged or missing file.`;
   if (state === 'failed') return `The backup to ${location} has failed.`;
   if (state === 'retrying') return `The backup to ${location} is retrying after an error.`;
+  if (problem === 'retention') return `The backup to ${location} cannot remove expired files.`;
   if (kind !== 'continuous' || restorableAgeMs <= BACKUP_LAG_MAX_MS) return undefined;
   return `The backup to ${location} is ${formatMs(restorableAgeMs)} behind.`;
 }

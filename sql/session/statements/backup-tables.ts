@@ -1,0 +1,75 @@
+/** SHOW BACKUP TABLES, which lists what RESTORE TABLE could take from a backup at one time. */
+import type { Steps } from '../../../src/base/steps.ts';
+import { wait } from '../../../src/base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isPartition, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { databaseWithOid, databasesOf } from '../../catalog/roles/databases.ts';
+import { kindOf } from '../../catalog/tables/table-kinds.ts';
+import { Yielder } from '../../exec/operator.ts';
+import type { ShowBackupTables } from '../../parser/ast/ast-backup.ts';
+import type { BackupSource } from '../../restore/backup-catalog.ts';
+import { readCluster, readDatabases } from '../../restore/backup-catalog.ts';
+import { TEXT } from '../../types/sql-type.ts';
+import { asOfTimestamp } from '../run/as-of-time.ts';
+import { execPorts } from '../run/execution.ts';
+import type { Job } from '../run/job.ts';
+import type { ResultSink } from '../session-api.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { BackupOptions, requireBackups } from './backup-access.ts';
+import { columnsOf } from './backup-statements.ts';
+import { requireNoTransactionBlock } from './block-checks.ts';
+import { ROWS_PER_OBJECT } from './session-editor.ts';
+
+const NAME = 'SHOW BACKUP TABLES';
+
+export const BACKUP_TABLE_COLUMNS = columnsOf({
+  database: TEXT,
+  schema: TEXT,
+  name: TEXT,
+  kind: TEXT,
+});
+
+export function* showBackupTables(
+  ctx: SessionContext,
+  { location, asOf: clause, options }: ShowBackupTables,
+  job: Job,
+  sink: ResultSink,
+): Steps<string> {
+  const backups = requireBackups(ctx, NAME);
+  requireNoTransactionBlock(ctx, NAME);
+  const key = new BackupOptions(NAME, options, ['key']).text('key');
+  const { values: parameters, types: parameterTypes } = job.parameters;
+  const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
+  const snapshot = yield* wait(backups.open(location, { asOf, key, signal: ctx.signal }));
+  try {
+    const yielder = new Yielder(execPorts(ctx));
+    const rows = yield* tableRows({
+      snapshot,
+      yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
+      closedSequenceState: () => new Uint8Array(),
+    });
+    sink.columns(BACKUP_TABLE_COLUMNS);
+    for (const row of rows) yield* wait(sink.row(row));
+    return 'SHOW';
+  } finally {
+    snapshot.close();
+  }
+}
+
+/** Returns the rows in the order of database, schema and name. */
+function* tableRows(source: BackupSource): Steps<string[][]> {
+  const { roles } = yield* readCluster(source);
+  const oids = databasesOf(roles).map(({ oid }) => oid);
+  const rows: string[][] = [];
+  for (const { oid, descriptors } of yield* readDatabases(source, oids)) {
+    const database = databaseWithOid(roles, oid)?.name ?? '';
+    for (const each of descriptors.values())
+      if (each.kind === 'table') rows.push([database, each.schema, each.name, kindOfTable(each)]);
+  }
+  return rows.sort((a, b) => (a.join('\0') < b.join('\0') ? -1 : 1));
+}
+
+function kindOfTable(table: TableDescriptor): string {
+  if (isPartitioned(table)) return 'partitioned table';
+  return isPartition(table) ? 'partition' : kindOf(table);
+}
