@@ -4,7 +4,7 @@
  */
 import http from 'node:http';
 import { withoutNodeAdvice } from '../../base/env/node/net/node-advice.ts';
-import { NO_RESPONSE } from './status.ts';
+import { CONSOLE_PORT_TEXT, NO_RESPONSE } from './status.ts';
 import type { NodeStatus } from './status.ts';
 
 export interface HttpAddress {
@@ -21,9 +21,19 @@ export interface HttpAddress {
 export interface NodeAnswer {
   readonly isOk: boolean;
   readonly text: string;
+  /** Absent if there was no HTTP response. */
+  readonly response?: { readonly status: number; readonly type: string };
 }
 
 const ANSWER_MAX_MS = 3000;
+/** Another program on the port may send a response without an end. */
+const ANSWER_LENGTH_MAX = 64 * 2 ** 20;
+/** A node explains in plain text why it sends one of these statuses. */
+const REFUSALS: readonly number[] = [400, 401, 403, 500, 503];
+
+function wrongPort(reason: string): string {
+  return `is not the HTTP port of a Quorate node (${reason}): use the port set by --http-port (7480 by default)`;
+}
 
 /**
  * Sends a GET request to a node. If no complete response arrives in time, resolves with `isOk` false and an explanatory
@@ -46,16 +56,28 @@ export async function queryNode(
   // Import `node:https` only when it is needed, because it is also slow to load.
   const get = https === undefined ? http.get : (await import('node:https')).get;
   return new Promise((resolve) => {
-    const fail = ({ message }: Error): void =>
+    const fail = ({ message, code }: NodeJS.ErrnoException): void => {
+      const reason = https === undefined ? '' : `: ${withoutNodeAdvice(message)}`;
+      const isOtherProtocol = code?.startsWith('HPE_') === true;
       resolve({
         isOk: false,
-        text: https === undefined ? NO_RESPONSE : `${NO_RESPONSE}: ${withoutNodeAdvice(message)}`,
+        text: isOtherProtocol ? wrongPort('it does not speak HTTP') : NO_RESPONSE + reason,
       });
+    };
     const take = (response: http.IncomingMessage): void => {
       let text = '';
       response.setEncoding('utf8');
-      response.on('data', (part: string) => (text += part));
-      response.on('end', () => resolve({ isOk: response.statusCode === 200, text }));
+      response.on('data', (part: string) => {
+        text += part;
+        if (text.length <= ANSWER_LENGTH_MAX) return;
+        resolve({ isOk: false, text: wrongPort('its response is too long') });
+        response.destroy();
+      });
+      response.on('end', () => {
+        const { statusCode: status = 0, headers } = response;
+        const type = headers['content-type'] ?? '';
+        resolve({ isOk: status === 200, text, response: { status, type } });
+      });
       response.on('error', fail);
     };
     get({ ...options, ...https }, take).on('error', fail);
@@ -69,12 +91,27 @@ export interface StatusAnswer {
 }
 
 export async function queryStatus(address: HttpAddress): Promise<StatusAnswer> {
-  const { isOk, text } = await queryNode(address, '/status');
+  const { isOk, text, response } = await queryNode(address, '/status');
+  if (isOk) {
+    const status = statusIn(text);
+    return status === undefined ? { problem: wrongPort('another program answers') } : { status };
+  }
   // Another program may be listening on the port, so accept only a short printable message.
-  if (!isOk) return { problem: /^[\x20-\x7e]{1,300}/.exec(text)?.[0] ?? NO_RESPONSE };
+  const [message] = /^[\x20-\x7e]{1,300}/.exec(text) ?? [];
+  if (response === undefined) return { problem: message ?? NO_RESPONSE };
+  const isRefusal = REFUSALS.includes(response.status) && response.type.startsWith('text/plain');
+  if (isRefusal && message !== undefined) return { problem: message };
+  const isConsole = message === CONSOLE_PORT_TEXT;
+  return { problem: isConsole ? message : wrongPort(`/status returns ${response.status}`) };
+}
+
+function statusIn(text: string): NodeStatus | undefined {
   try {
-    return { status: JSON.parse(text) as NodeStatus };
+    const status = JSON.parse(text) as NodeStatus;
+    const { nodeId, ranges, peers } = status;
+    const isStatus = typeof nodeId === 'number' && Array.isArray(ranges) && Array.isArray(peers);
+    return isStatus ? status : undefined;
   } catch {
-    return { problem: 'is not a Quorate node: another program is listening on this port' };
+    return undefined;
   }
 }

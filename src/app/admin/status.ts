@@ -185,3 +185,7 @@ export interface QueriedNode {
 
 /** The problem that is reported for a node whose HTTP port gives no response. */
 export const NO_RESPONSE = 'does not answer';
+
+/** What the demo's console answers to a request for an endpoint of a node. */
+export const CONSOLE_PORT_TEXT =
+  "this is the port of the demo's console: use the HTTP port of a node, which --http-port sets (7480 by default)";

@@ -3,9 +3,11 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { WireClient } from '../../../src/app/client/wire-client.ts';
 import { describeError } from '../../../src/bin/commands/sql/error-report.ts';
 import { ScriptReader, textBytes } from '../../../src/bin/commands/sql/script-reader.ts';
+import { ScriptRunner } from '../../../src/bin/commands/sql/script-runner.ts';
 import { StatementSplitter } from '../../../src/bin/commands/sql/statement-splitter.ts';
 import type { Printed } from '../../support/command-line.ts';
 import { quorate } from '../../support/command-line.ts';
@@ -169,4 +171,24 @@ it('lists the ranges of only those tables that the role owns', async () => {
     SET ROLE ann; SHOW RANGES BY TABLE; SHOW CLUSTER STATUS`);
   expect(stdout).toMatch(/^postgres\|mine\|\d+\|\|\(5\)\npostgres\|mine\|\d+\|\(5\)\|\n$/);
   expect(stderr).toContain('must be superuser or have privileges of pg_monitor');
+});
+
+it.each<[string, RegExp]>([
+  ['help\nSELECT 1;\nexit\nSELECT 2;', /^You are using [^]*"\.\n1\n$/],
+  ['HELP ;\n\\?\nQuit;\nSELECT 2;', /^(You are using [^]*"\.\n){2}$/],
+  ['SELECT 1 AS\nexit\n;\nSELECT\n\\q\nSELECT 2;', /^Use \\q to quit\.\n1\n$/],
+  ['SELECT 1 AS\nhelp;', /^Use \\\? for help.*\n1\n$/],
+  ["SELECT length('\nquit\n\\q\n');", /^(Use Ctrl-D to quit\.\n){2}9\n$/],
+])('at the prompt, answers %j as psql does', async (typed, expected) => {
+  const address = { host: '127.0.0.1', port: server.port };
+  const client = await WireClient.connect({ ...address, user: 'postgres', database: 'postgres' });
+  onTestFinished(() => client.close());
+  const format = { isUnaligned: true, omitsHeader: true, omitsTags: true };
+  const runner = new ScriptRunner(client, { format, stopsOnError: false, psql: () => '' });
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const reader = new ScriptReader(Readable.from([Buffer.from(`${typed}\n`)]));
+  await runner.runScript({ reader, isInteractive: true });
+  expect(write.mock.calls.join('')).toMatch(expected);
+  expect(runner.hasFailed).toBe(false);
 });

@@ -1,10 +1,12 @@
 /** Tests how `quorate status` queries a node on another machine, and what it reports if access is denied. */
 import fs from 'node:fs';
+import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import tls from 'node:tls';
-import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { CONSOLE_PORT_TEXT } from '../../../src/app/admin/status.ts';
 import {
   issueAuthority,
   issueForNode,
@@ -76,4 +78,25 @@ it('explains a missing password, an unreadable CA file and an invalid address', 
   expect(await refused('--http', `https://ann:secret@${at}`)).not.toContain('secret');
   expect(await refused('--http', at, '--ca', `${ca}.old`)).toMatch(/cannot read .* \(ENOENT\)/);
   expect(await refused('--http', 'db1')).toMatch(/"db1" is not HOST:PORT/);
+});
+
+const answer = (status: number, type: string, body: string): string =>
+  `HTTP/1.1 ${status} X\r\nContent-Type: ${type}\r\nConnection: close\r\n\r\n${body}`;
+
+it.each([
+  [answer(404, 'text/plain', `${CONSOLE_PORT_TEXT}\n`), "the port of the demo's console"],
+  [answer(404, 'text/plain', 'not found\n'), '/status returns 404'],
+  [answer(403, 'text/html', '<html>'), '/status returns 403'],
+  [answer(302, 'text/plain', ''), '/status returns 302'],
+  [answer(200, 'text/html', '<html>'), 'another program answers'],
+  [answer(200, 'application/json', '{"status":"ok"}'), 'another program answers'],
+  [answer(200, 'application/json', 'null'), 'another program answers'],
+  ['220 mail ready\r\n', 'it does not speak HTTP'],
+])('says which port to use if the answer is %j', async (bytes, reason) => {
+  const other = net.createServer((socket) => socket.once('data', () => socket.end(bytes)));
+  await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void other.close());
+  const line = await said('--http', `127.0.0.1:${(other.address() as net.AddressInfo).port}`);
+  expect(line).toContain(reason);
+  expect(line).toMatch(/--http-port.*7480/);
 });

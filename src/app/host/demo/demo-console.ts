@@ -5,6 +5,7 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import os from 'node:os';
+import { CONSOLE_PORT_TEXT } from '../../admin/status.ts';
 import type { About, Done, Fault } from '../../console/api.ts';
 import type { Call, Caller } from '../../console/calls.ts';
 import { Refusal, json, orRefusal } from '../../console/calls.ts';
@@ -14,7 +15,7 @@ import { NO_FAULTS } from '../../console/faults.ts';
 import { Overview } from '../../console/overview.ts';
 import type { Faults } from '../../console/cluster-snapshot.ts';
 import { ReplayCache } from '../../console/replay-cache.ts';
-import { answerConsole } from '../../console/routes.ts';
+import { answerConsole, isConsolePath } from '../../console/routes.ts';
 import type { HttpAnswer, HttpRequest } from '../../../base/env/http.ts';
 import type { HttpServer } from '../../../base/env/node/net/http-server.ts';
 import { serveHttp } from '../../../base/env/node/net/http-server.ts';
@@ -119,11 +120,13 @@ export class DemoConsole {
       return text(403, 'this port accepts only local requests: use the HTTP port of a node');
     const refusal =
       rejectCrossSite(request) ?? rejectUnknownHost(request, (name) => names.includes(name));
+    if (refusal !== undefined) return refusal;
+    if (!isConsolePath(request.path)) return text(404, CONSOLE_PORT_TEXT);
     const ports = {
       file: consoleFile,
       answer: (call: Call, caller: Caller) => this.#answer(call, caller, undefined),
     };
-    return refusal ?? answerConsole(ports, request, callerOf(request, undefined));
+    return answerConsole(ports, request, callerOf(request, undefined));
   }
 
   #handleNodeRequest(node: number, question: ToDemo): unknown {

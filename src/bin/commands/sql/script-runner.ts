@@ -5,6 +5,7 @@ import type { WireClient } from '../../../app/client/wire-client.ts';
 import { printable } from '../../../app/import/printable.ts';
 import { printableLines } from '../output.ts';
 import { describeError, lineOfError } from './error-report.ts';
+import { PROMPT_HELP, replyToWord } from './prompt-words.ts';
 import type { ResultFormat } from './result-table.ts';
 import { printResult } from './result-table.ts';
 import type { ScriptReader } from './script-reader.ts';
@@ -76,7 +77,12 @@ export class ScriptRunner {
     const { reader } = script;
     const { splitter } = this;
     for (let text = await reader.line(); text !== undefined; text = await reader.line()) {
-      if (splitter.pendingBytes === 0 && /^\s*(?:exit|quit)\s*$/.test(text)) return;
+      if (script.isInteractive === true) {
+        const reply = replyToWord(text, splitter);
+        if (reply.text !== undefined) process.stdout.write(`${reply.text}\n`);
+        if (reply.action === 'quit') return;
+        if (reply.action === 'skip') continue;
+      } else if (splitter.pendingBytes === 0 && /^\s*(?:exit|quit)\s*$/.test(text)) return;
       if (text.includes('\0')) {
         const problem = 'the line contains a zero byte, so this is not a SQL script in UTF-8';
         this.#stop(placeOf(script, reader.lineNumber), problem);
@@ -168,6 +174,10 @@ export class ScriptRunner {
       return undefined;
     }
     const { file, isInteractive } = script;
+    if (name === '\\?' && isInteractive === true) {
+      process.stdout.write(`${PROMPT_HELP}\n`);
+      return undefined;
+    }
     const isOption = file === undefined && script.reader.lineNumber === 0;
     // The arguments of \connect may contain a password.
     const shown = /^\\c(?:onnect)?$/.test(name) ? name : command;

@@ -43,6 +43,11 @@ export class StatementSplitter {
     return this.#text.length;
   }
 
+  /** True inside a string, a quoted name or a comment, where a backslash starts no command. */
+  get isQuoted(): boolean {
+    return this.#quote !== undefined || this.#commentDepth > 0;
+  }
+
   /** Yields the items that end on this line. `text` includes the line break. */
   *push(text: string, line: number): Generator<ScriptItem> {
     let start = 0;
