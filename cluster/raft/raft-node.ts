@@ -68,6 +68,8 @@ export class RaftNode {
   readonly #counters: Counters;
   #ballot: Ballot;
   #isForced = false;
+  /** Tells an election after the loss of a leader from the first one after a start or a split. */
+  #hasKnownLeader = false;
 
   /* Output collected for the next `Ready` batch. */
   #messages: Message[] = [];
@@ -462,6 +464,7 @@ export class RaftNode {
   #become(role: Role, leader: NodeId | undefined): void {
     this.#role = role;
     this.#leader = leader;
+    if (leader !== undefined) this.#hasKnownLeader = true;
     this.#isSoftStateDirty = true;
     this.#ballot = new Ballot(this.configuration, this.#self);
     if (role !== 'leader') this.#leadership = undefined;
@@ -556,6 +559,7 @@ export class RaftNode {
 
   #becomeLeader(): void {
     assert(this.#role === 'candidate', 'RAFT-1: only a candidate can become leader');
+    if (this.#hasKnownLeader && !this.#isForced) this.#counters.raftElections++;
     this.#become('leader', this.#self);
     const leadership = new Leadership(
       {

@@ -23,6 +23,8 @@ export const COUNTER_DESCRIPTIONS = {
       'Sum, over all append messages, of the number in flight to that follower, including the new one.',
     raftInflightMax: 'Highest number of append messages in flight to one follower.',
     raftHeartbeats: 'Raft heartbeats that this node sent as leader.',
+    raftElections:
+      'Elections that this node won after a range had lost its leader. Leadership transfers and first elections do not count.',
   },
   'Traffic between nodes': {
     netFramesSent: 'Frames sent to other nodes. Each frame is one write to a socket.',
@@ -116,6 +118,8 @@ export const COUNTER_DESCRIPTIONS = {
     sqlAnswerMs: 'Total time from receiving a request to sending its response.',
     sqlAnswersSlow: 'Responses that took more than a tenth of a second.',
     sqlLoginsFailed: 'Connections that were refused with an error before they had a session.',
+    sqlUnavailable:
+      'Errors 58000 sent to SQL clients, which mean that a range had no reachable leader or quorum.',
     sqlFlushes: 'Writes to the sockets of SQL clients.',
     sqlBytesReceived: 'Bytes received from SQL clients.',
     sqlBytesSent: 'Bytes sent to SQL clients.',
@@ -179,6 +183,7 @@ export const COUNTER_DESCRIPTIONS = {
     loopBusyMs: 'Time in which the event loop was busy.',
     loopLateMs: 'Total delay of a timer that samples the event loop ten times per second.',
     loopLateMsMax: 'Longest delay of the timer that samples the event loop.',
+    loopStallMs: 'Total time of the stalls in which a timer was at least half a second late.',
     loopSamples: 'Samples of the event loop delay.',
     logLinesDropped:
       'Lines that could not be written to the diagnostic log, for example because the disk was full.',

@@ -17,6 +17,7 @@ export class Counters implements AllDescribed<Counters> {
   raftInflightSum = 0;
   raftInflightMax = 0;
   raftHeartbeats = 0;
+  raftElections = 0;
 
   netFramesSent = 0;
   netFramesReceived = 0;
@@ -81,6 +82,7 @@ export class Counters implements AllDescribed<Counters> {
   sqlAnswerMs = 0;
   sqlAnswersSlow = 0;
   sqlLoginsFailed = 0;
+  sqlUnavailable = 0;
   sqlFlushes = 0;
   sqlBytesReceived = 0;
   sqlBytesSent = 0;
@@ -101,4 +103,6 @@ export class Counters implements AllDescribed<Counters> {
   etcdWatchEvents = 0;
 
   logLinesDropped = 0;
+
+  loopStallMs = 0;
 }

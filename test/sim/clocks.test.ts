@@ -1,8 +1,8 @@
 /** CLOCK-4: a node whose wall clock is far ahead must not disturb the other nodes. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
-import { SimWorld } from '../../src/app/sim/world.ts';
+import { SimWorld, silentLogger } from '../../src/app/sim/world.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -50,6 +50,38 @@ it.each([
   // An HLC may still be slightly ahead, because a ceiling is set two seconds in the future and a new leader's clock
   // starts from it.
   expect(Math.max(...aheadMs(cluster))).toBeLessThan(4000);
+});
+
+it('is not mistaken for a stall, after which the messages of all peers are old', async () => {
+  const { world, cluster, query } = await start(0);
+  const warn = vi.spyOn(silentLogger, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  const logged = (): string => warn.mock.calls.map(([, message]) => message).join('\n');
+  const total = (name: 'raftElections' | 'loopStallMs'): number =>
+    cluster.machines.reduce((sum, { process }) => sum + (process?.env.counters[name] ?? 0), 0);
+  await query('ALTER RANGE 2 TRANSFER LEADER TO 3');
+  await query('ALTER RANGE 2 TRANSFER LEADER TO 1');
+  await world.run(500);
+  expect([total('raftElections'), total('loopStallMs')]).toEqual([0, 0]);
+
+  // The peers stall before node 1 resumes, so that no fresh message corrects their old ones.
+  const [first, ...others] = cluster.machines.map(({ process }) => process);
+  first?.pause();
+  await world.run(4000);
+  for (const other of others) other?.pause();
+  await world.run(1000);
+  first?.resume();
+  await world.run(1000);
+  for (const other of others) other?.resume();
+  await world.run(5000);
+  expect(logged()).toContain('the event loop stalled');
+  expect(logged()).not.toContain('far ahead');
+  expect(total('raftElections')).toBeGreaterThan(0);
+  expect(total('loopStallMs')).toBeGreaterThan(5000);
+
+  cluster.at(1).clock.skewMs += HOUR_MS;
+  await world.run(2000);
+  expect(logged()).toContain('far ahead');
 });
 
 it('on the only node that can still be the leader', async () => {

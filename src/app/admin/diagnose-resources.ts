@@ -21,7 +21,7 @@ export function syncMsOf(node: NodeStatus): number | undefined {
   return node.recent === undefined ? averageOf(node, 'logSyncMs', 'logSyncs') : node.recent.syncMs;
 }
 
-function loopDelayMsOf(node: NodeStatus): number | undefined {
+export function loopDelayMsOf(node: NodeStatus): number | undefined {
   return node.recent === undefined
     ? averageOf(node, 'loopLateMs', 'loopSamples')
     : node.recent.loopDelayMs;

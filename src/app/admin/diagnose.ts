@@ -2,10 +2,12 @@
  * Diagnoses operational problems from the status reports of a cluster's nodes. Each finding states the measured value
  * and a remedy. The functions here are pure.
  */
+import { totalOf } from '../../base/duration-histogram.ts';
 import { availabilityFindings } from './diagnose-availability.ts';
 import { backupFindings } from './diagnose-backups.ts';
 import { clientFindings } from './diagnose-clients.ts';
-import { resourceFindings } from './diagnose-resources.ts';
+import { incidentFindings } from './diagnose-incidents.ts';
+import { loopDelayMsOf, resourceFindings } from './diagnose-resources.ts';
 import type { Finding, Severity, Verdict } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration, verdictOf } from './findings.ts';
 import type { NodeStatus, QueriedNode } from './status.ts';
@@ -25,6 +27,7 @@ export function diagnose(asked: readonly QueriedNode[]): Diagnosis {
     ...availabilityFindings(asked),
     ...resourceFindings(nodes),
     ...networkFindings(nodes),
+    ...incidentFindings(nodes),
     ...lagFindings(nodes),
     ...backupFindings(nodes),
     ...subscriptionFindings(nodes),
@@ -59,7 +62,10 @@ function lagFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   });
 }
 
-/** Reports partitions, clock skew and high latency, once for each pair of nodes. */
+/**
+ * Reports partitions, clock skew and high latency, once for each pair of nodes. A busy CPU must not be mistaken for
+ * these: a round trip waits for both event loops, and a clock offset is uncertain by half a round trip.
+ */
 function networkFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return nodes.flatMap(({ nodeId, peers }) =>
     peers.flatMap(({ nodeId: peer, roundTripMs = 0, clockAheadMs = 0, isUp }) => {
@@ -71,12 +77,14 @@ function networkFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
         findings.push({ id: 'partition', severity: 'warning', text });
       }
       if (peer < nodeId && isQueried) return findings;
-      if (Math.abs(clockAheadMs) > THRESHOLDS.clockOffsetMs) {
+      if (Math.abs(clockAheadMs) - roundTripMs / 2 > THRESHOLDS.clockOffsetMs) {
         const [ahead, behind] = clockAheadMs > 0 ? [peer, nodeId] : [nodeId, peer];
         const text = `the clock of node ${ahead} is ${formatDuration(Math.abs(clockAheadMs))} ahead of the clock of node ${behind}: synchronize both hosts with NTP`;
         findings.push({ id: 'clock-offset', severity: 'warning', text });
       }
-      if (roundTripMs > THRESHOLDS.roundTripMs) {
+      const ends = nodes.filter((each) => each.nodeId === nodeId || each.nodeId === peer);
+      const waitMs = totalOf(ends.map((each) => loopDelayMsOf(each) ?? 0));
+      if (roundTripMs - waitMs > THRESHOLDS.roundTripMs) {
         const text = `a round trip between ${pair} takes ${formatDuration(roundTripMs)}, and a delay of one second triggers an election: place the nodes closer together`;
         findings.push({ id: 'slow-network', severity: 'warning', text });
       }

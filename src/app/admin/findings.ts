@@ -20,6 +20,9 @@ export const CONDITIONS = [
   'log-lines-dropped',
   'memory',
   'cpu',
+  'stalls',
+  'elections',
+  'outage',
   'connections',
   'replication-lag',
   'clock-offset',
@@ -69,6 +72,11 @@ export const THRESHOLDS = {
   /** The end of a sync waits for the event loop, so a busy CPU explains a sync of this many event loop delays. */
   syncLoopDelays: 2,
   loopDelayMs: 50,
+  /** The total delay of the event loop, and the total time without a quorum, within `errorWindowMs`. */
+  stallMs: 1000,
+  noQuorumMs: 8000,
+  /** Stalls and elections are a warning if they occur in this many different minutes. One event spans at most two. */
+  repeatedMinutes: 3,
   replicationLagMs: 5000,
   /** The 95th percentile of the last minute that is a notice, and that is a warning. */
   latencyNoticeMs: 250,
@@ -106,7 +114,7 @@ export const ERROR_CONDITIONS: readonly ErrorCondition[] = [
     classes: ['40003', '53', '58', '72', 'XX'],
     noticeFrom: 1,
     warningFrom: { count: 10, share: 0 },
-    remedy: "see the other warnings, the console's Activity tab and the logs of the nodes",
+    remedy: "the console's Activity tab lists them, and the logs of the nodes may show the cause",
   },
   {
     id: 'conflicts',

@@ -107,6 +107,21 @@ export interface RecentStatus {
   readonly loopDelayMs?: number | undefined;
   /** When the disk will be full, if it keeps filling as in the last hour. */
   readonly diskFullInMs?: number | undefined;
+  /** Absent in older releases. */
+  readonly incidents?: Incidents;
+}
+
+/** Each list has a value for each of the last 15 minutes, newest first, without the zeros at its end. */
+export interface Incidents {
+  /** Errors 58000 sent to SQL clients. */
+  readonly unavailable: readonly number[];
+  /** The time for which one of the node's ranges had no quorum. */
+  readonly noQuorumMs: readonly number[];
+  /** Elections that the node won after the loss of a leader. */
+  readonly elections: readonly number[];
+  /** The event loop's delay in stalls and overload, while the process got too little CPU time and while it had enough. */
+  readonly starvedMs: readonly number[];
+  readonly overloadedMs: readonly number[];
 }
 
 /** A backup job, without its error, which only superusers may see. */

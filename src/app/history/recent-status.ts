@@ -3,7 +3,7 @@ import { totalOf } from '../../base/duration-histogram.ts';
 import { ERROR_CLASS_NAMES } from '../../base/error-classes.ts';
 import { medianOf } from '../../base/median.ts';
 import { THRESHOLDS } from '../admin/findings.ts';
-import type { RecentStatus } from '../admin/status.ts';
+import type { Incidents, RecentStatus } from '../admin/status.ts';
 import type { Sample } from './sample.ts';
 import {
   cpuCoresOf,
@@ -22,6 +22,8 @@ const SYNCS_MIN = 5;
 const SYNC_WINDOW_MAX_MS = 2 * MINUTE_MS;
 /** Fewer samples are dominated by the start of the process. */
 const SAMPLES_MIN = 3;
+/** A delayed process was starved if it ran for less than this share of the time in which it had work. */
+const STARVED_SHARE = 0.6;
 const DISK_TREND_MS = 60 * MINUTE_MS;
 const DISK_TREND_MIN_MS = 10 * MINUTE_MS;
 
@@ -56,7 +58,39 @@ export function recentStatusOf(
     usualSyncMs: typical(earlier, medianSyncMs),
     loopDelayMs: typical(within(MINUTE_MS), meanLoopDelayMs),
     diskFullInMs: diskFullInMs(within(DISK_TREND_MS), current),
+    incidents: incidentsOf(within(THRESHOLDS.errorWindowMs), current.endMs),
   };
+}
+
+function incidentsOf(samples: readonly Sample[], nowMs: number): Incidents {
+  const byMinute = (read: (sample: Sample) => number | undefined): number[] => {
+    const sums: (number | undefined)[] = [];
+    for (const sample of samples) {
+      const minute = Math.max(0, Math.floor((nowMs - sample.endMs) / MINUTE_MS));
+      const value = read(sample) ?? 0;
+      if (value > 0) sums[minute] = (sums[minute] ?? 0) + value;
+    }
+    return Array.from(sums, (sum) => Math.round(sum ?? 0));
+  };
+  return {
+    unavailable: byMinute(({ sums }) => sums.sqlUnavailable),
+    noQuorumMs: byMinute(({ peaks, ms }) => (peaks.stuck === undefined ? 0 : ms)),
+    elections: byMinute(({ sums }) => sums.raftElections),
+    starvedMs: byMinute((sample) => (wasStarved(sample) ? delayMsOf(sample) : 0)),
+    overloadedMs: byMinute((sample) => (wasStarved(sample) ? 0 : delayMsOf(sample))),
+  };
+}
+
+/** Ignores the small delays that every event loop has. */
+function delayMsOf(sample: Sample): number {
+  const { loopStallMs = 0, loopLateMs = 0 } = sample.sums;
+  const isDelayed = loopStallMs > 0 || (meanLoopDelayMs(sample) ?? 0) > THRESHOLDS.loopDelayMs;
+  return isDelayed ? Math.max(loopStallMs, loopLateMs) : 0;
+}
+
+function wasStarved(sample: Sample): boolean {
+  const { cpuUserMs = 0, cpuSystemMs = 0, loopBusyMs = 0 } = sample.sums;
+  return cpuUserMs + cpuSystemMs < STARVED_SHARE * Math.max(loopBusyMs, delayMsOf(sample));
 }
 
 function typical(

@@ -11,13 +11,17 @@ import type { NodeStatus } from '../admin/status.ts';
 const SUMMED = [
   'sqlStatements',
   'sqlIndexMisses',
+  'sqlUnavailable',
   'txnRetries',
+  'raftElections',
   'raftCommitted',
   'logSyncs',
   'netBytesSent',
   'cpuUserMs',
   'cpuSystemMs',
+  'loopBusyMs',
   'loopLateMs',
+  'loopStallMs',
   'loopSamples',
 ] as const;
 
@@ -30,6 +34,8 @@ const GAUGES = {
   inflight: (status) => status.counters.raftInflightNow,
   leaders: (status) => status.ranges.filter(({ isLeader }) => isLeader).length,
   short: (status) => status.counters.rangesShortNow,
+  // A node that is starting has not reached its peers yet.
+  stuck: (status) => (status.isReady ? status.counters.rangesStuckNow : 0),
 } satisfies Record<string, (status: NodeStatus) => number | undefined>;
 
 /**

@@ -7,11 +7,14 @@ import type { Logger } from '../../base/env/env.ts';
 import type { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
 import type { LeaderManager } from '../../../cluster/placement/leader-manager.ts';
 import type { Store } from '../../../cluster/store/store.ts';
+import type { PeerEcho } from '../../../cluster/transport/peer-echo.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
 
 interface FitnessPorts {
   readonly log: Logger;
   readonly guard: ClockGuard;
+  readonly echo: PeerEcho;
+  readonly maxAheadMs: number;
   readonly transport: Transport;
   readonly store: Store;
   readonly leaders: LeaderManager;
@@ -28,7 +31,7 @@ export class LeaderFitnessMonitor {
   check(): void {
     const { log, guard, transport, store, leaders } = this.#ports;
     const aheadMs = guard.aheadMs();
-    const isAhead = aheadMs > 0;
+    const isAhead = aheadMs > 0 && (this.#wasAhead || this.#confirmAhead());
     if (isAhead !== this.#wasAhead) {
       const what = isAhead
         ? 'far ahead of the others; transferring leaderships away from this node'
@@ -43,5 +46,17 @@ export class LeaderFitnessMonitor {
     const better = transport.betterConnected();
     if (better.length === 0) leaders.poll();
     else store.transferLeaderships((peer) => better.includes(peer) && !guard.isTooFarAhead(peer));
+  }
+
+  /**
+   * The guard cannot tell a slow clock from a delayed message, so after a stall all peers seem to be behind. A round
+   * trip bounds that error. This starts a measurement, whose result the next check sees.
+   */
+  #confirmAhead(): boolean {
+    const { echo, transport, maxAheadMs } = this.#ports;
+    echo.measure();
+    const measured = transport.peersUp().flatMap((peer) => echo.distanceTo(peer) ?? []);
+    const behind = measured.filter((each) => each.clockAheadMs + each.roundTripMs / 2 < -maxAheadMs);
+    return behind.length * 2 > measured.length;
   }
 }

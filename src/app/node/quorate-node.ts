@@ -90,6 +90,8 @@ import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 
 const MONITOR_MS = 500;
+/** A timer that is this late is a stall. Followers start an election after twice this time. */
+const STALL_MS = 500;
 const READY_RETRY_MS = 50;
 /** How long startup waits for all ranges to have a leader, once the system range is available. */
 const LEADER_WAIT_MAX_MS = 5000;
@@ -258,6 +260,8 @@ export class QuorateNode {
     this.#fitness = new LeaderFitnessMonitor({
       log: env.log,
       guard: this.#guard,
+      echo: this.#echo,
+      maxAheadMs: config.settings.maxClockAheadMs,
       transport,
       store: this.store,
       leaders: this.placement.leaders,
@@ -576,7 +580,21 @@ export class QuorateNode {
     this.#disks.forgetSilent();
     this.space.reclaimer.poll();
     this.space.monitor.poll();
-    this.#env.scheduler.after(MONITOR_MS, () => this.#monitor());
+    const { clock, scheduler } = this.#env;
+    const dueMs = clock.monotonicMs() + MONITOR_MS;
+    scheduler.after(MONITOR_MS, () => {
+      this.#noteDelay(clock.monotonicMs() - dueMs);
+      this.#monitor();
+    });
+  }
+
+  #noteDelay(lateMs: number): void {
+    if (lateMs < STALL_MS || !this.#isReady) return;
+    this.#env.counters.loopStallMs += lateMs;
+    this.#env.log.warn(
+      { lateMs: Math.round(lateMs) },
+      'node: the event loop stalled; the CPU is overloaded, or the process was paused or swapped out',
+    );
   }
 
   /**

@@ -2,6 +2,7 @@
  * What the SQL clients of a node have experienced since it started: response times and errors. Error messages are not
  * kept, because they can contain row data.
  */
+import { SQLSTATE } from '../../../sql/errors/sqlstate.ts';
 import { DurationHistogram } from '../../base/duration-histogram.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { ErrorClass } from '../../base/error-classes.ts';
@@ -57,6 +58,7 @@ export class ClientStatistics {
     const name = errorClassOf(sqlState);
     this.errorCounts[name] = (this.errorCounts[name] ?? 0) + 1;
     if (isLogin) this.#env.counters.sqlLoginsFailed++;
+    if (sqlState === SQLSTATE.SYSTEM_ERROR) this.#env.counters.sqlUnavailable++;
     const nowMs = this.#env.clock.monotonicMs();
     const user = names.user.slice(0, NAME_LENGTH_MAX);
     const database = names.database.slice(0, NAME_LENGTH_MAX);

@@ -78,10 +78,13 @@ const RULES: readonly Rule[] = [
   ['log-lines-dropped', 'warning', 'quorate_log_lines_dropped_total > 0', '0m', `${NODE} could not write to its log file.`],
   ['memory', 'warning', `quorate_memory_resident_bytes > ${T.memoryShare} * quorate_memory_budget_bytes`, '2m', `${NODE} uses ${BYTES} of memory, which is near its budget.`],
   ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, so its CPU is overloaded.`],
+  ...repeatedRules('stalls', 'quorate_loop_stall_seconds_total', T.stallMs / 1000, `The event loop of ${NODE} has stalled. Check the CPU load of its host.`),
+  ...repeatedRules('elections', 'quorate_raft_elections_total', 1, 'Ranges have lost their leaders. Run "quorate doctor".', 'sum by (job) '),
+  ['outage', 'warning', `sum by (job) (increase(quorate_sql_unavailable_total[${ERROR_WINDOW}])) > 0`, '0m', 'Requests have failed because a range had no reachable leader. Run "quorate doctor".'],
   ['connections', 'warning', `quorate_clients > ${T.connectionShare} * quorate_clients_max`, '1m', `${NODE} has {{ $value }} clients, which is near its limit.`],
   ['replication-lag', 'warning', `max by (job, node) (quorate_replication_lag_seconds) > ${T.replicationLagMs / 1000}
     and on (job, node) quorate_node_info`, '1m', `The replicas of ${PEER} are ${DURATION} behind their leaders.`],
-  ['clock-offset', 'warning', `quorate_peer_clock_ahead_seconds > ${T.clockOffsetMs / 1000}`, '2m', `The clock of ${PEER} is ${DURATION} ahead of the clock of ${NODE}.`],
+  ['clock-offset', 'warning', `quorate_peer_clock_ahead_seconds - quorate_peer_round_trip_seconds / 2 > ${T.clockOffsetMs / 1000}`, '2m', `The clock of ${PEER} is ${DURATION} ahead of the clock of ${NODE}.`],
   ['slow-network', 'warning', `quorate_peer_round_trip_seconds > ${T.roundTripMs / 1000}`, '2m', `A round trip from ${NODE} to ${PEER} takes ${DURATION}.`],
   ['missing-index', 'notice', `sum by (job) (rate(quorate_sql_index_misses_total[5m])) * 60 >= ${T.indexMissesPerMinute}`, '5m', 'Statements keep reading rows that an index would skip. See pg_stat_index_suggestions.'],
   ['high-latency', 'warning', `${P95} > ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],
@@ -95,6 +98,22 @@ const RULES: readonly Rule[] = [
   ['subscription-behind', 'warning', `max by (job, database, subscription) (quorate_subscription_lag_seconds) > ${T.subscriptionLagMs / 1000}`, '1m', `${SUBSCRIPTION} is ${DURATION} behind its publisher.`],
   ['node-warning', 'warning', 'quorate_warnings > 0', '1m', `${NODE} has a warning, such as an expiring certificate or replication slot. Run "quorate doctor".`],
 ];
+
+/** A notice if the counter has grown by `from`, and a warning if it has done so in several different minutes. */
+function repeatedRules(
+  id: Condition,
+  counter: string,
+  from: number,
+  summary: string,
+  sum = '',
+): Rule[] {
+  const growth = (window: string): string => `${sum}(increase(${counter}[${window}]))`;
+  const isWarning = `count_over_time((${growth('1m')} > 0)[${ERROR_WINDOW}:1m]) >= ${T.repeatedMinutes}`;
+  return [
+    [id, 'warning', isWarning, '0m', summary],
+    [id, 'notice', `${growth(ERROR_WINDOW)} >= ${from}\nunless ${isWarning}`, '0m', summary],
+  ];
+}
 
 function subscriptionIn(state: string): string {
   return `max by (job, database, subscription) (quorate_subscription_info{state="${state}"}) > 0`;

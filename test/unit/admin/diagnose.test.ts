@@ -4,11 +4,13 @@ import { backupNotes } from '../../../src/app/admin/diagnose-backups.ts';
 import { diagnose } from '../../../src/app/admin/diagnose.ts';
 import type {
   BackupStatus,
+  Incidents,
   NodeStatus,
   PeerStatus,
   QueriedNode,
   RecentStatus,
 } from '../../../src/app/admin/status.ts';
+import { clusterMetricsOf } from '../../../src/app/console/cluster-metrics.ts';
 import { DurationHistogram } from '../../../src/base/duration-histogram.ts';
 
 const HOSTS = ['a', 'b', 'c'];
@@ -167,6 +169,11 @@ function recently(changes: Partial<RecentStatus>): Partial<NodeStatus> {
   return { recent: { responseTimes: [], responses: 1000, errors: {}, ...changes } };
 }
 
+function after(changes: Partial<Incidents>): Partial<NodeStatus> {
+  const none = { unavailable: [], noQuorumMs: [], elections: [], starvedMs: [], overloadedMs: [] };
+  return recently({ incidents: { ...none, ...changes } });
+}
+
 function responsesOf(count: number, ms: number): Partial<NodeStatus> {
   const histogram = new DurationHistogram();
   for (let i = 0; i < count; i++) histogram.add(ms);
@@ -183,6 +190,18 @@ it.each<[Partial<NodeStatus>, string]>([
   [recently({ errors: { '40001': 40 } }), 'degraded, conflicts warning -'],
   [recently({ errors: { '40001': 40 }, responses: 1e6 }), 'healthy, conflicts notice -'],
   [recently({ errors: { '58': 10 }, responses: 1e6 }), 'degraded, server-errors warning -'],
+  [after({ unavailable: [0, 0, 1] }), 'degraded, outage warning -'],
+  [after({ noQuorumMs: [0, 5000] }), 'healthy'],
+  [after({ noQuorumMs: [0, 20_000] }), 'healthy, outage notice 2'],
+  [after({ elections: [200, 100] }), 'healthy, elections notice -'],
+  [after({ elections: [1, 0, 2, 1] }), 'degraded, elections warning -'],
+  [after({ starvedMs: [600] }), 'healthy'],
+  [after({ starvedMs: [0, 9000] }), 'healthy, stalls notice 2'],
+  [after({ starvedMs: [600, 600], overloadedMs: [0, 0, 600] }), 'degraded, stalls warning 2'],
+  [
+    { peers: far({ roundTripMs: 400, clockAheadMs: 190 }), ...recently({ loopDelayMs: 350 }) },
+    'degraded, cpu warning 2',
+  ],
   [recently({ indexMisses: 9 }), 'healthy'],
   [recently({ indexMisses: 10 }), 'healthy, missing-index notice -'],
   [responsesOf(3, 5000), 'healthy'],
@@ -234,4 +253,21 @@ it.each([
   const found = findings({ subscriptions: [{ database: 'shop', name: 'move', ...status }] });
   expect(found).toHaveLength(Math.min(parts.length, 1));
   for (const part of parts) expect(found[0]).toContain(part);
+});
+
+it('explains an outage that is over by its cause', () => {
+  expect(
+    findings(after({ unavailable: [0, 0, 9], elections: [0, 0, 3, 1], starvedMs: [0, 0, 7000] })),
+  ).toEqual([
+    expect.stringMatching(/^an outage failed 9 requests .* 2 min ago.*stalls are the likely cause/),
+    expect.stringMatching(/^node 2: .* 7 s .* starved of CPU time/),
+    expect.stringMatching(/^4 elections replaced a lost leader/),
+  ]);
+});
+
+it('names the console only outside the console', () => {
+  const status = node(1, { peers: [], ...recently({ errors: { '40001': 1 } }) });
+  const shown = clusterMetricsOf({ atMs: 0, members: [1], readings: [{ status, metrics: {} }] });
+  expect(textsOf([{ address: 'a', status }])[0]).toContain("the console's Activity tab");
+  expect(shown.findings[0]?.text).toContain(': the Activity tab');
 });

@@ -22,6 +22,7 @@ class Machine {
   freeBytes = 1e10;
   fillsPerSecond = 0;
   errors: Record<string, number> = {};
+  more: Record<string, number> = {};
   process!: SimProcess;
   recorder!: MetricsRecorder;
 
@@ -40,7 +41,8 @@ class Machine {
     env.scheduler.after(500, work);
     const status = (): NodeStatus =>
       structuredClone({
-        counters,
+        isReady: true,
+        counters: { ...counters, ...this.more },
         errors: this.errors,
         histograms: { syncs: syncs.counts, responses: [] },
         disk: { freeBytes: this.freeBytes },
@@ -170,6 +172,26 @@ it('reports errors at once, and for 15 minutes even across a restart', async () 
   expect(errors()).toEqual({ '40001': 7 });
   await machine.run(2 * MINUTE_MS);
   expect(errors()).toEqual({});
+});
+
+it('remembers incidents by the minute, and tells starvation from overload', async () => {
+  const machine = new Machine().start();
+  const incidents = () => machine.recorder.status().recent?.incidents;
+  machine.more = { loopStallMs: 3000, loopBusyMs: 4000, cpuUserMs: 500, rangesStuckNow: 1 };
+  await machine.run(11_000);
+  machine.more = { ...machine.more, rangesStuckNow: 0, raftElections: 2, sqlUnavailable: 9 };
+  await machine.run(90_000);
+  machine.more = { ...machine.more, loopStallMs: 5000, loopBusyMs: 6500, cpuUserMs: 2900 };
+  await machine.run(MINUTE_MS + 10_000);
+  expect(incidents()).toEqual({
+    unavailable: [0, 0, 9],
+    noQuorumMs: [0, 0, 10_000],
+    elections: [0, 0, 2],
+    starvedMs: [0, 0, 3000],
+    overloadedMs: [0, 2000],
+  });
+  await machine.run(15 * MINUTE_MS);
+  expect(Object.values(incidents() ?? {}).flat()).toEqual([]);
 });
 
 it('predicts a full disk from steady growth, but not from one large file', async () => {
