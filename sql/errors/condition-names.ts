@@ -6,6 +6,20 @@ import { SQLSTATE } from './sqlstate.ts';
 
 const statesByName = lazy(() => new Map(Object.entries(CONDITIONS.data)));
 
+const namesByState = lazy(() => {
+  const own = Object.entries(SQLSTATE).map(([name, state]) => [state, name.toLowerCase()] as const);
+  const standard = Object.entries(CONDITIONS.data).flatMap(([name, states]) =>
+    states.split(' ').map((state) => [state, name] as const),
+  );
+  return new Map<string, string>([...own, ...standard]);
+});
+
+/** Returns a text such as `undefined table`. An unknown code, which `RAISE` can produce, gets the name of its class. */
+export function describeCondition(sqlState: string): string {
+  const name = namesByState().get(sqlState) ?? namesByState().get(`${sqlState.slice(0, 2)}000`);
+  return name?.replaceAll('_', ' ') ?? 'user-defined error';
+}
+
 export function isSqlState(text: string): boolean {
   return /^[0-9A-Z]{5}$/.test(text);
 }

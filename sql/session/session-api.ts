@@ -284,6 +284,8 @@ export interface Applicant {
   databaseNames(requested: string): readonly string[];
   /** Also true for a name without a role, which acts as a superuser if it is admitted. */
   readonly isSuperuser: boolean;
+  /** The role that the user acts as. For a name without a role, that is the bootstrap superuser. */
+  readonly roleName: string;
   /** The reason, for the log, why no password can succeed. Undefined if the role has a usable password. */
   readonly noPassword: string | undefined;
   /** Starts a SCRAM exchange. It runs even if the user has no password, so that the client cannot detect that. */

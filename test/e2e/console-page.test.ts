@@ -109,6 +109,15 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     expect(await tab.page.locator('main img').count()).toBe(0);
   });
 
+  it('continues a transaction and its history in the SQL tab', async () => {
+    await tab.ask("BEGIN; SET LOCAL app.x = 'kept'", 2);
+    await tab.go('SQL');
+    await tab.page.locator('.sql-tab').getByText('in a transaction').waitFor();
+    const shown = await tab.ask('SHOW app.x; ROLLBACK', 2);
+    expect(await shown.getByRole('cell').innerText()).toBe('kept');
+    expect(await tab.page.locator('.exchange', { hasText: 'SET LOCAL' }).count()).toBe(1);
+  });
+
   it('replays a scenario, step by step', async () => {
     await tab.go('Replays');
     await tab.press(SCENARIOS['split-vote']);

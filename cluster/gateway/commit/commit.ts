@@ -21,7 +21,7 @@ import { reached } from '../../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import { KvError, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+import { KvError, LeaderChange, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
 import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -46,8 +46,8 @@ const REGROUPS_MAX = 10;
 /** How many attempts a commit makes while older prepare records have read what it writes. */
 const BLOCKED_ATTEMPTS_MAX = 40;
 /**
- * `STAGING_PART_MS` is the time allowed for staging one part. At that rate, `PARTS_WITHIN_HORIZON` parts take half of the 60 s
- * outcome horizon. An attempt with more parts gets an id dated in the future (TXN-12).
+ * `STAGING_PART_MS` is the time allowed for staging one part. At that rate, `PARTS_WITHIN_HORIZON` parts take half of
+ * the 60 s outcome horizon. An attempt with more parts gets an id dated in the future (TXN-12).
  */
 const STAGING_PART_MS = 250;
 const PARTS_WITHIN_HORIZON = 120;
@@ -200,7 +200,7 @@ async function decide(
   const unavailable = votes.some((vote) => vote.kind === 'unavailable');
   if (refused === undefined && !moved && !unavailable) {
     const ts = await learnOutcome(services, attemptId, anchor);
-    if (ts === undefined) throw new KvError('conflict', 'the transaction was aborted');
+    if (ts === undefined) throw new LeaderChange('the transaction was aborted');
     return ts;
   }
   if (votes.length === 1 && moved && regroups < REGROUPS_MAX && input.commitAt === undefined) {
@@ -230,8 +230,7 @@ async function decide(
     if (refused?.isReadConflict === true) throw input.reads.conflictAt(refused.changedKey);
     throw (
       refused?.cause ??
-      new KvError(
-        'conflict',
+      new LeaderChange(
         refused?.why ?? 'ranges were split, merged or moved too often during the request',
       )
     );
@@ -417,10 +416,7 @@ async function stage(
       const reply = isEarly ? await send(request) : first;
       if (reply.kind === 'moved') return false;
       if (reply.kind !== 'done')
-        throw new KvError(
-          'conflict',
-          'a range rejected part of the writes of this large transaction',
-        );
+        throw new LeaderChange('a range rejected part of the writes of this large transaction');
     }
     return true;
   };

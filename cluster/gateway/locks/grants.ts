@@ -9,9 +9,9 @@
  * survive splits and merges, so each lock is linked to the grant that first gave it. At COMMIT, the range that now has
  * the key must still recognize that grant. A grant is not verified in a range where it covers no locks.
  *
- * Beyond `bulkSizes.rowLocks` keys, rows get span locks (leader/locks/span-locks.ts), and only the lowest and highest key are
- * recorded. Span locks are released together: when the transaction ends, or when it rolls back to a savepoint before
- * the first of them.
+ * Beyond `bulkSizes.rowLocks` keys, rows get span locks (leader/locks/span-locks.ts), and only the lowest and highest
+ * key are recorded. Span locks are released together: when the transaction ends, or when it rolls back to a savepoint
+ * before the first of them.
  *
  * The maps are allocated only when the transaction first requests a lock.
  */
@@ -33,7 +33,7 @@ import {
 import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
 import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
 import { includes } from '../../../src/base/kv/lock-strength.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError, LeaderChange } from '../../../src/base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
@@ -416,5 +416,5 @@ function holdsAny({ keyCount, fences, spanned }: HeldGrant): boolean {
 }
 
 function lostLocks(): KvError {
-  return new KvError('conflict', 'row locks were lost because the leader of their range changed');
+  return new LeaderChange('row locks were lost because the leader of their range changed');
 }

@@ -75,7 +75,7 @@ pg_stat_get_activity
   gss_enc:bool leader_pid:int4 query_id:int8 usename:name
 pg_stat_get_conflicts
   userid:oid dbid:oid queryid:int8 query:text relid:oid schemaname:name relname:name failures:int8 retries:int8
-  replays:int8 reservation_waits:int8 last_event:timestamptz
+  replays:int8 reservation_waits:int8 last_event:timestamptz cause:text
 pg_stat_get_database_sizes
   datid:oid datname:name bytes:int8
 pg_stat_get_index_suggestions

@@ -12,6 +12,7 @@ import { KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { LockParty } from '../../../src/base/kv/lock-queue.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
+import { roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { knownRoles } from '../login/login.ts';
 import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
@@ -43,6 +44,7 @@ export interface KeyDescription {
 export interface TransactionSession {
   readonly txnIds: readonly string[];
   readonly user: string;
+  readonly role: string;
   readonly database: string;
   readonly query: string | undefined;
   readonly startMs: number;
@@ -97,6 +99,7 @@ export class SqlInspector {
       .map(({ lockIds, user, role, database = FIRST_DATABASE, query, transactionMs, queryMs }) => ({
         txnIds: lockIds,
         user,
+        role: roleWithOid(roles, role)?.name ?? user,
         database: databaseWithOid(roles, database)?.name ?? '',
         query: isShown(role) ? query : undefined,
         startMs: transactionMs ?? queryMs,

@@ -156,10 +156,11 @@ function tableName(ctx: SessionWith<'shared.catalogCache'>, id: number): string 
 /** Applications log their errors, so a statement that may contain a password is shown without its constants. */
 function shownText(
   { shared }: SessionWith<'shared.statementCounts'>,
-  { text }: BlockStatement,
+  { text, hadPasswordWord }: BlockStatement,
 ): string {
   if (mayContainPassword(text)) return hidePasswords(text.trim());
-  return /\bpassword\b/i.test(text) ? shared.statementCounts.names.ofText(text).text : text.trim();
+  const hasWord = hadPasswordWord || /\bpassword\b/i.test(text);
+  return hasWord ? shared.statementCounts.names.ofText(text).text : text.trim();
 }
 
 /**

@@ -2,8 +2,14 @@
  * Works out which statement and which table a serialization conflict concerns. The error message
  * (conflict-message.ts) and `pg_stat_conflicts` both report this.
  */
-import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { ReadConflict, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { CATALOG_SPAN, tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import {
+  KvError,
+  LeaderChange,
+  ReadConflict,
+  SchemaMismatch,
+} from '../../../src/base/kv/kv-errors.ts';
+import { spanContains } from '../../../src/base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -33,6 +39,18 @@ export function conflictTableId(error: unknown): number | undefined {
   if (!(cause instanceof ReadConflict)) return undefined;
   if (cause.key !== undefined) return tableIdOf(cause.key);
   return cause.tableIds.length === 1 ? cause.tableIds[0] : undefined;
+}
+
+/** The column `cause` of `pg_stat_conflicts`. */
+export type ConflictCause = 'data' | 'catalog' | 'leader change' | 'other';
+
+export function conflictCauseOf(error: unknown): ConflictCause {
+  const cause = causeOf(error);
+  if (cause instanceof LeaderChange) return 'leader change';
+  if (cause instanceof SchemaMismatch) return 'catalog';
+  if (cause instanceof ReadConflict)
+    return cause.key !== undefined && spanContains(CATALOG_SPAN, cause.key) ? 'catalog' : 'data';
+  return cause instanceof KvError && cause.code === 'snapshot_moved' ? 'data' : 'other';
 }
 
 export function cachedTable(

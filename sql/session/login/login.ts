@@ -9,7 +9,12 @@ import { run } from '../../../src/base/steps.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { ownedObject, privilegesOfRole, roleNamed } from '../../catalog/roles/role-privileges.ts';
+import {
+  ownedObject,
+  privilegesOfRole,
+  roleNamed,
+  roleWithOid,
+} from '../../catalog/roles/role-privileges.ts';
 import type { Database, Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseNamed, databaseWithOid, rolesIn } from '../../catalog/roles/databases.ts';
@@ -99,6 +104,7 @@ export function applicantOf(
       return found?.oid === FIRST_DATABASE ? FIRST_DATABASE_NAMES : [found?.name ?? database];
     },
     isSuperuser: role?.isSuperuser ?? true,
+    roleName: (role ?? roleWithOid(roles, BOOTSTRAP))?.name ?? user,
     provePassword: ({ binding, isBound }) => new ScramExchange({ ...options, binding, isBound }),
     isPassword: (password, stretch) => isPassword(password, options, stretch),
     proveClaim: (claim, password, stretch) => proveClaim(claim, password, options, stretch),

@@ -26,6 +26,7 @@ export async function conflictStatsRows(
       schemaname: sum.schema,
       relname: sum.table,
       last_event: microsOf(sum.lastMs),
+      cause: sum.cause,
     };
   });
 }

@@ -1,7 +1,9 @@
 /**
- * Conflict statistics of one node, by role, normalized statement and table. This is the node's share of
+ * Conflict statistics of one node, by role, normalized statement, table and cause. This is the node's share of
  * `pg_stat_conflicts`. The statistics are kept in memory. At the limit, the entry with the oldest event is evicted.
  */
+import type { ConflictCause } from '../conflicts/conflict-site.ts';
+
 const ENTRIES_MAX = 1000;
 /** Maximum length of a statement's text, in characters. */
 const TEXT_MAX = 1024;
@@ -20,6 +22,8 @@ export interface ConflictStatsEntry {
   readonly tableId: number | undefined;
   readonly schema: string | undefined;
   readonly table: string | undefined;
+  /** Absent if the node runs an older release. */
+  readonly cause?: ConflictCause | undefined;
   readonly counts: Readonly<Partial<Record<ConflictEvent, number>>>;
   /** Time of the last event, in Unix milliseconds. */
   readonly lastMs: number;
@@ -46,7 +50,7 @@ export class ConflictStats {
 
 /** Adds an entry's counts to its sum in `sums`, and moves that sum to the end of the map. */
 export function addEntry(sums: Map<string, ConflictStatsEntry>, entry: ConflictStatsEntry): void {
-  const key = `${entry.user} ${entry.database} ${entry.id} ${entry.tableId ?? ''}`;
+  const key = `${entry.user} ${entry.database} ${entry.id} ${entry.tableId ?? ''} ${entry.cause ?? ''}`;
   const known = sums.get(key);
   const counts = { ...known?.counts };
   for (const event of CONFLICT_EVENTS)

@@ -1,6 +1,12 @@
 /** Reports a session's serialization conflicts and reservation waits to `ConflictStats`. */
 import type { BlockStatement } from '../conflicts/block-statement.ts';
-import { cachedTable, conflictTableId, readerOf } from '../conflicts/conflict-site.ts';
+import type { ConflictCause } from '../conflicts/conflict-site.ts';
+import {
+  cachedTable,
+  conflictCauseOf,
+  conflictTableId,
+  readerOf,
+} from '../conflicts/conflict-site.ts';
 import type { ConflictEvent } from './conflict-stats.ts';
 import type { SharedState } from '../node/shared-state.ts';
 
@@ -15,7 +21,8 @@ export function recordConflict(
   event: ConflictEvent,
   error: unknown,
 ): void {
-  record(ctx.shared, event, readerOf(error) ?? ctx.statement, conflictTableId(error));
+  const statement = readerOf(error) ?? ctx.statement;
+  record(ctx.shared, event, statement, conflictTableId(error), conflictCauseOf(error));
 }
 
 export function recordReservationWait(
@@ -23,7 +30,7 @@ export function recordReservationWait(
   statement: BlockStatement,
   tableId: number,
 ): void {
-  record(shared, 'reservation_waits', statement, tableId);
+  record(shared, 'reservation_waits', statement, tableId, 'data');
 }
 
 function record(
@@ -31,6 +38,7 @@ function record(
   event: ConflictEvent,
   statement: BlockStatement | undefined,
   tableId: number | undefined,
+  cause: ConflictCause,
 ): void {
   if (statement === undefined) return;
   const { conflictCounts, statementCounts, catalogCache, env } = shared;
@@ -44,6 +52,7 @@ function record(
     tableId,
     schema: table?.schema,
     table: table?.name,
+    cause,
     counts: { [event]: 1 },
     lastMs: env.clock.wallMs(),
   });

@@ -119,7 +119,9 @@ export interface Incidents {
   readonly noQuorumMs: readonly number[];
   /** Elections that the node won after the loss of a leader. */
   readonly elections: readonly number[];
-  /** The event loop's delay in stalls and overload, while the process got too little CPU time and while it had enough. */
+  /**
+   * The event loop's delay in stalls and overload, while the process got too little CPU time and while it had enough.
+   */
   readonly starvedMs: readonly number[];
   readonly overloadedMs: readonly number[];
 }

@@ -56,7 +56,9 @@ export class LeaderFitnessMonitor {
     const { echo, transport, maxAheadMs } = this.#ports;
     echo.measure();
     const measured = transport.peersUp().flatMap((peer) => echo.distanceTo(peer) ?? []);
-    const behind = measured.filter((each) => each.clockAheadMs + each.roundTripMs / 2 < -maxAheadMs);
+    const behind = measured.filter(
+      (each) => each.clockAheadMs + each.roundTripMs / 2 < -maxAheadMs,
+    );
     return behind.length * 2 > measured.length;
   }
 }

@@ -8,7 +8,7 @@ import type { Env } from '../../base/env/env.ts';
 import type { ErrorClass } from '../../base/error-classes.ts';
 import { errorClassOf } from '../../base/error-classes.ts';
 
-/** The names in a client's startup packet. They are empty if the client has not sent one. */
+/** A session's role and database. Before the login, the names in the startup packet, or empty strings. */
 export interface ClientNames {
   readonly user: string;
   readonly database: string;

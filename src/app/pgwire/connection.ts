@@ -489,7 +489,7 @@ export class Connection {
   #sendError(fields: ErrorFields): void {
     const isLogin = this.#session === undefined;
     if (!this.#isClosed && this.#socket.isUntracked?.() !== true)
-      this.#host.statistics.countError(fields.sqlState, this.#login.names, isLogin);
+      this.#host.statistics.countError(fields.sqlState, this.#login.names(!isLogin), isLogin);
     this.#encoder.abandon();
     this.#encoder.report('E', fields);
     if (fields.severity === 'FATAL') this.#flushAndClose();

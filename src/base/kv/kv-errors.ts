@@ -64,6 +64,16 @@ export class ReadConflict extends KvError {
   }
 }
 
+/**
+ * An abort that no other transaction has caused: a range's leader changed or did not answer in time, or the range was
+ * split, merged or moved.
+ */
+export class LeaderChange extends KvError {
+  constructor(message: string) {
+    super('conflict', message);
+  }
+}
+
 /** The schema fence of table `tableId` has a different version than the request expected. */
 export class SchemaMismatch extends KvError {
   override readonly name = 'SchemaMismatch';

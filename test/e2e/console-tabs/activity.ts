@@ -25,9 +25,26 @@ export function testActivityTab(shared: () => SharedConsole): void {
     await tab.go('Activity');
     const byTable = tab.panel('Conflicts by table').getByRole('row', { name: `busy ${MARKUP}` });
     expect(await byTable.locator('[data-name=failures]').innerText()).toBe('1');
-    await tab.panel('Errors').getByText('40001 serialization conflict').first().waitFor();
+    await tab.panel('Errors').getByText('40001 serialization failure').first().waitFor();
     await tab.panel('Failing statements').getByText('40001').first().waitFor();
     await tab.panel('Conflicts by statement').getByText('WHERE owner = $1').waitFor();
+  });
+
+  it('names the condition and the role, and shows the end of a long statement', async () => {
+    const { tab } = shared();
+    const [client] = await twoClients();
+    const columns = Array.from({ length: 200 }, (_, i) => `owner AS owner_${i}`).join(', ');
+    const long = `SELECT ${columns} FROM ${table} WHERE missing`;
+    await expect(client.query(long)).rejects.toMatchObject({ code: '42703' });
+    await tab.page.reload();
+    const rowIn = (list: string) => tab.panel(list).getByRole('row', { name: 'undefined column' });
+    for (const list of ['Errors', 'Failing statements']) {
+      expect(await rowIn(list).innerText()).toMatch(/42703 undefined column\s+postgres\s+postgres/);
+    }
+    const failing = rowIn('Failing statements');
+    expect(await failing.innerText()).toContain(`owner_0, ... FROM ${table} WHERE missing`);
+    await tab.press('Details', failing);
+    expect(await tab.panel('Failing statements').locator('pre').innerText()).toBe(long);
   });
 
   it('shows who blocks whom, and ends the idle session that holds the lock', async () => {
@@ -38,7 +55,7 @@ export function testActivityTab(shared: () => SharedConsole): void {
     const wait = tab.panel('Lock waits').getByRole('row', { name: `DELETE FROM ${table}` });
     const heldBy = wait.locator('[data-name="held by"]');
     expect(await heldBy.innerText()).toMatch(
-      /FOR UPDATE\s+quorate in postgres, session \d+, idle in/,
+      /FOR UPDATE\s+postgres in postgres, session \d+, idle in/,
     );
     await tab.panel('Lock contention').getByText(`busy ${MARKUP}`).waitFor();
     await tab.press('End session', heldBy);

@@ -104,7 +104,7 @@ export function testDataTab(shared: () => SharedConsole): void {
     await tab.go('Live');
     await tab.panel('Ranges').getByText('shop.salaries and 998 more').waitFor();
     const transaction = tab.panel('Transactions').getByRole('listitem').filter({ hasText: MARKUP });
-    expect(await transaction.innerText()).toMatch(/quorate in shop\s+on node 2/);
+    expect(await transaction.innerText()).toMatch(/postgres in shop\s+on node 2/);
     expect(await width()).toBe(390);
     await tab.viewAs('clerk');
     await transaction.waitFor({ state: 'detached' });

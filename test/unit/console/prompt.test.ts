@@ -445,11 +445,15 @@ describe('a session', () => {
         await open({ user, password: 'x' })
       ).ask('report', { name: 'failures' });
       return (report as ReportAnswer<'failures'>).errors.map(
-        (each) => `${each.sqlState} ${each.count}`,
+        (each) => `${each.condition} ${each.count}`,
       );
     };
-    expect(await seenBy('ann')).toEqual(['23505 6']);
-    expect(await seenBy('watcher')).toEqual(['23505 6', '28P01 4', '42601 2']);
+    expect(await seenBy('ann')).toEqual(['unique violation 6']);
+    expect(await seenBy('watcher')).toEqual([
+      'unique violation 6',
+      'invalid password 4',
+      'syntax error 2',
+    ]);
   });
 
   it("counts the prompt's statements in the node's metrics, but not those of a report", async () => {
@@ -460,6 +464,29 @@ describe('a session', () => {
     expect(counts()).toEqual(before);
     await viewer.query('SELECT 1');
     expect(counts()).toEqual(before.map((count) => count + 1));
+  });
+
+  it.each(['ALTER ROLE former NOSUPERUSER', 'DROP ROLE former'])(
+    'shows an open session no backups after %s',
+    async (change) => {
+      await admin.query(
+        "DROP ROLE IF EXISTS former; CREATE ROLE former LOGIN SUPERUSER PASSWORD 'x'",
+      );
+      const { ask } = await open({ user: 'former', password: 'x' });
+      expect(await ask('report', { name: 'backups' })).toHaveProperty('lists');
+      await admin.query(change);
+      expect(await ask('report', { name: 'backups' })).not.toHaveProperty('lists');
+    },
+  );
+
+  it('treats the database in a link as a name, even without standard strings', async () => {
+    const { ask, query } = await open();
+    await query('SET standard_conforming_strings = off');
+    const argument = String(new URLSearchParams({ database: String.raw`\' OR true --` }));
+    expect(await ask('report', { name: 'statements', argument })).toMatchObject({
+      statements: [],
+      problems: [],
+    });
   });
 
   it('shows backups to monitors, their errors to superusers, and names the nodes that did not answer', async () => {

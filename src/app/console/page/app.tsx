@@ -4,6 +4,8 @@
 import type { ComponentType } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { About } from '../api.ts';
+import { SqlView } from './act/sql-view.tsx';
+import { usePrompt } from './act/use-prompt.ts';
 import { ActivityView } from './activity/activity-view.tsx';
 import { BackupsView } from './backups/backups-view.tsx';
 import { DataView } from './data/data-view.tsx';
@@ -11,9 +13,11 @@ import { HealthView } from './health/health-view.tsx';
 import { LiveView } from './live/live-view.tsx';
 import { get } from './net/requests.ts';
 import type { Login } from './net/sql-session.ts';
+import { DEFAULT_NAME } from './net/sql-session.ts';
 import { usePoll } from './net/use-poll.ts';
 import { ViewerSessions } from './net/viewer-sessions.ts';
 import { Alarm } from './parts/alarm.tsx';
+import { Boundary } from './parts/boundary.tsx';
 import { useLocation } from './parts/location.ts';
 import { LoginForm } from './parts/login-form.tsx';
 import { ThemeChoice } from './parts/theme-choice.tsx';
@@ -24,6 +28,7 @@ import type { ViewProps } from './view-props.ts';
 const TABS: readonly { name: string; title: string; View: ComponentType<ViewProps> }[] = [
   { name: 'health', title: 'Health', View: HealthView },
   { name: 'data', title: 'Data', View: DataView },
+  { name: 'sql', title: 'SQL', View: SqlView },
   { name: 'statements', title: 'Statements', View: StatementsView },
   { name: 'activity', title: 'Activity', View: ActivityView },
   { name: 'backups', title: 'Backups', View: BackupsView },
@@ -39,15 +44,24 @@ function shownTab(asked: string, about: About | undefined): string | undefined {
 
 export function App() {
   const [about, setAbout] = useState<About>();
-  const [login, setLogin] = useState<Login>({});
+  const [typed, setTyped] = useState<Login>({});
   const [isLoggingIn, setIsLoggingIn] = useState(false);
   const failure = usePoll(() => get('/console/api/about'), setAbout, about ? undefined : 1000);
   const shown = shownTab(useLocation().tab, about);
+  const login = useMemo(
+    (): Login => ({
+      ...typed,
+      user: about?.user ?? typed.user ?? DEFAULT_NAME,
+      database: typed.database ?? DEFAULT_NAME,
+    }),
+    [typed, about?.user],
+  );
+  const prompt = usePrompt(login);
   const sessions = useMemo(() => new ViewerSessions(login), [login]);
   useEffect(() => () => sessions.close(), [sessions, shown]);
   const onLogin = (next: Login): void => {
     setIsLoggingIn(false);
-    setLogin(next);
+    setTyped(next);
   };
   const who = about && (about.node === undefined ? 'demo' : `connected to node ${about.node}`);
   return (
@@ -70,7 +84,7 @@ export function App() {
             aria-expanded={isLoggingIn}
             onClick={() => setIsLoggingIn(!isLoggingIn)}
           >
-            viewing as {about.user ?? login.user ?? 'quorate'}
+            viewing as {login.user}
           </button>
         )}
         <ThemeChoice />
@@ -81,7 +95,9 @@ export function App() {
         {about &&
           TABS.map(({ name, View }) => (
             <div key={name} hidden={name !== shown}>
-              <View {...{ about, login, onLogin, sessions }} isShown={name === shown} />
+              <Boundary>
+                <View {...{ about, login, onLogin, sessions, prompt }} isShown={name === shown} />
+              </Boundary>
             </div>
           ))}
       </main>

@@ -149,7 +149,7 @@ export class PromptSessions {
 
   #asViewer<T>(session: Session, work: (viewer: Viewer) => Promise<T>): Promise<T> {
     return this.#exclusively(session, () => {
-      const viewer = new Viewer(session.client, this.#ports.env);
+      const viewer = new Viewer(session.client, this.#ports.env, this.#ports.reports.inspector);
       return work(viewer).finally(() => viewer.close());
     });
   }

@@ -21,6 +21,8 @@ export interface FailuresReport {
 /** Errors that reached SQL clients, with the same SQLSTATE, user and database. */
 export interface ClientErrors {
   readonly sqlState: string;
+  /** The name of the SQLSTATE, such as `undefined table`. */
+  readonly condition: string;
   readonly user: string;
   readonly database: string;
   /** True if the errors ended a login. The names are then only what the client claimed. */
@@ -41,13 +43,16 @@ export interface FailingStatement {
   readonly calls: number;
   /** The SQLSTATE of the last failure, and the time since then. */
   readonly sqlState: string;
+  readonly condition: string;
   readonly lastMs: number;
 }
 
 export interface BusySession {
   readonly pid: number;
   readonly node: number;
+  /** The login name, and the role that it stands for. They differ if no role has that name. */
   readonly user: string;
+  readonly role: string;
   readonly database: string;
   /** Absent if the viewer may not see what the session does. */
   readonly activity?: SessionActivity | undefined;
@@ -84,6 +89,8 @@ export interface TableConflicts {
   readonly database: string;
   /** Empty if the table is unknown, or is a system catalog. */
   readonly table: string;
+  /** The column `cause`. Empty for the counts of an older release. */
+  readonly cause: string;
   readonly failures: number;
   /** Automatic retries and replays. */
   readonly retries: number;

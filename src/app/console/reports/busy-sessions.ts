@@ -3,9 +3,10 @@
  * SQL, so the viewer's privileges apply. Every user may see lock waits, as in `pg_locks`. Only superusers may see the
  * keys of rows, as in `SHOW RANGES`.
  */
+import { shortenStatement } from '../../../base/shorten-statement.ts';
 import { nodeOfProcess } from '../../pgwire/process-ids.ts';
 import type { Done } from '../api.ts';
-import { LISTED_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';
+import { LISTED_MAX, QUERY_READ_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';
 import type { ActivityReport, BusySession, Signal } from './activity-types.ts';
 import type { ReportPorts } from './report.ts';
@@ -22,15 +23,16 @@ function unixMs(column: string): string {
 function sessionsQuery(involved: readonly number[]): string {
   const isInvolved = `pid = ANY ('{${involved.join()}}'::int[])`;
   return `
-    SELECT count(*) OVER (), pid, usename, datname, state, left(query, ${QUERY_SHOWN_MAX}), application_name,
+    SELECT count(*) OVER (), pid, usename, rolname, datname, state, left(query, ${QUERY_READ_MAX}), application_name,
       ${unixMs('clock_timestamp()')}, ${unixMs('query_start')}, ${unixMs('xact_start')}, ${unixMs('backend_start')}
-    FROM pg_stat_activity WHERE (state <> 'idle' OR ${isInvolved}) AND pid <> pg_backend_pid()
+    FROM pg_stat_activity LEFT JOIN pg_roles r ON r.oid = usesysid
+    WHERE (state <> 'idle' OR ${isInvolved}) AND pid <> pg_backend_pid()
     ORDER BY ${isInvolved} DESC, least(xact_start, query_start) LIMIT ${SESSIONS_LISTED_MAX}`;
 }
 
 export async function busySessions(
   viewer: Viewer,
-  { inspector }: ReportPorts,
+  { inspector, yieldIfDue }: ReportPorts,
 ): Promise<ActivityReport> {
   const waits = await inspector.waits();
   const most = waits.toSorted((a, b) => b.waiters.length - a.waiters.length).slice(0, LISTED_MAX);
@@ -43,8 +45,13 @@ export async function busySessions(
   const holdersByWaiter = new Map(
     waits.flatMap((wait) => wait.waiters.map((pid) => [pid, wait.holders] as const)),
   );
+  const sessions: BusySession[] = [];
+  for (const row of rows) {
+    sessions.push(sessionOf(row, holdersByWaiter));
+    await yieldIfDue();
+  }
   return {
-    sessions: rows.map((row) => sessionOf(row, holdersByWaiter)),
+    sessions,
     busyCount: Number(rows[0]?.[0] ?? 0),
     locks: most.map(({ key, isOfTable, ...parties }) => {
       const { table = '', row = '' } = names.get(key) ?? {};
@@ -54,7 +61,7 @@ export async function busySessions(
 }
 
 function sessionOf(
-  [, id, user, database, state, query, application, now, queryStart, txnStart, start]: Row,
+  [, id, user, role, database, state, query, application, now, queryStart, txnStart, start]: Row,
   holdersByWaiter: ReadonlyMap<number, readonly number[]>,
 ): BusySession {
   const pid = Number(id);
@@ -63,13 +70,14 @@ function sessionOf(
     pid,
     node: nodeOfProcess(pid),
     user: user ?? '',
+    role: role ?? user ?? '',
     database: database ?? '',
     blockedBy: holdersByWaiter.get(pid)?.filter((holder) => holder !== pid) ?? [],
     activity:
       typeof state === 'string'
         ? {
             state,
-            query: query ?? '',
+            query: shortenStatement(query ?? '', QUERY_SHOWN_MAX),
             ms: since(queryStart),
             transactionMs: txnStart === null ? undefined : since(txnStart),
             application: application ?? '',

@@ -2,6 +2,7 @@
  * Adds up the errors that the SQL clients of all nodes have recently received. As in `pg_stat_activity`, a viewer sees
  * the roles whose privileges it has. Other roles and failed logins require the privileges of `pg_read_all_stats`.
  */
+import { describeCondition } from '../../../../sql/errors/condition-names.ts';
 import type { ClientErrors } from './activity-types.ts';
 import type { ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
@@ -25,6 +26,7 @@ export async function clientErrors(
       const sum = sums.get(key);
       sums.set(key, {
         sqlState,
+        condition: describeCondition(sqlState),
         user,
         database,
         isLogin,

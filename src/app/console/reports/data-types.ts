@@ -107,7 +107,9 @@ export interface TransactionsReport {
 export interface TransactionOwner {
   /** The transaction's id in the cluster snapshot, such as `1.17845`. */
   readonly id: string;
+  /** The login name, and the role that it stands for. */
   readonly user: string;
+  readonly role: string;
   readonly database: string;
   /** The running statement, or the last one. Absent if the viewer may not see it. */
   readonly query?: string | undefined;

@@ -1,4 +1,5 @@
 /** Collects errors, failing statements and conflicts, as far as the viewer may see them. */
+import { describeCondition } from '../../../../sql/errors/condition-names.ts';
 import { LISTED_MAX } from '../bounds.ts';
 import type {
   FailuresReport,
@@ -12,16 +13,21 @@ import type { Row, Viewer } from './viewer.ts';
 
 /** The view has at most a thousand rows for each node, so all are read and the sums by table are made here. */
 const CONFLICTS = `
-  SELECT datname, rolname, left(query, 1024), schemaname, relname, failures, retries + replays, reservation_waits,
+  SELECT datname, rolname, query, schemaname, relname, cause, failures, retries + replays, reservation_waits,
     extract(epoch FROM clock_timestamp() - last_event) * 1000
   FROM pg_stat_conflicts LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
   WHERE queryid IS NOT NULL`;
 
+/** The texts can be long, so only the rows that `notable` may keep are read. */
 const FAILING = `
-  SELECT datname, rolname, left(query, 1024), last_sqlstate, failures, calls,
+  SELECT datname, rolname, query, last_sqlstate, failures, calls,
     extract(epoch FROM clock_timestamp() - last_failure) * 1000
-  FROM pg_stat_queries LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
-  WHERE toplevel AND last_failure IS NOT NULL`;
+  FROM (
+    SELECT dbid, userid, query, last_sqlstate, failures, calls, last_failure,
+      row_number() OVER (ORDER BY failures DESC) AS by_count, row_number() OVER (ORDER BY last_failure DESC) AS by_time
+    FROM pg_stat_queries WHERE toplevel AND last_failure IS NOT NULL
+  ) q LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
+  WHERE least(by_count, by_time) <= ${LISTED_MAX}`;
 
 export async function failuresReport(viewer: Viewer, ports: ReportPorts): Promise<FailuresReport> {
   const errors = await clientErrors(viewer, ports);
@@ -44,17 +50,27 @@ function failingOf([database, user, query, sqlState, ...numbers]: Row): FailingS
     failures,
     calls,
     sqlState: sqlState ?? '',
+    condition: describeCondition(sqlState ?? ''),
     lastMs: Math.max(0, Math.round(lastMs)),
   };
 }
 
-function conflictsOf([database, user, query, schema, table, ...numbers]: Row): StatementConflicts {
+function conflictsOf([
+  database,
+  user,
+  query,
+  schema,
+  table,
+  cause,
+  ...numbers
+]: Row): StatementConflicts {
   const [failures = 0, retries = 0, waits = 0, lastMs = 0] = numbers.map(Number);
   return {
     database: database ?? '',
     user: user ?? '',
     query: query ?? '',
     table: [schema === 'public' ? null : schema, table].filter(Boolean).join('.'),
+    cause: cause ?? '',
     failures,
     retries,
     waits,
@@ -64,12 +80,13 @@ function conflictsOf([database, user, query, schema, table, ...numbers]: Row): S
 
 function byTable(all: readonly StatementConflicts[]): readonly TableConflicts[] {
   const sums = new Map<string, TableConflicts>();
-  for (const { database, table, failures, retries, waits, lastMs } of all) {
-    const key = JSON.stringify([database, table]);
+  for (const { database, table, cause, failures, retries, waits, lastMs } of all) {
+    const key = JSON.stringify([database, table, cause]);
     const sum = sums.get(key);
     sums.set(key, {
       database,
       table,
+      cause,
       failures: failures + (sum?.failures ?? 0),
       retries: retries + (sum?.retries ?? 0),
       waits: waits + (sum?.waits ?? 0),

@@ -2,14 +2,17 @@
  * A short summary of the cluster's activity for programs, which `/console/api/session/activity` returns. Only
  * superusers see the keys of ranges, as in `SHOW RANGES`, and the backup jobs, as in `SHOW BACKUP JOBS`.
  */
+import { shortenStatement } from '../../../base/shorten-statement.ts';
 import type { Activity, SlowStatement } from '../api.ts';
 import { LISTED_MAX } from '../bounds.ts';
 import { busySessions } from './busy-sessions.ts';
 import type { ReportPorts } from './report.ts';
 import type { Row, Viewer } from './viewer.ts';
 
+const QUERY_SHOWN_MAX = 2000;
+
 const SLOW = `
-  SELECT left(query, 2000), calls, total_time / (calls + failures), max_time, total_time
+  SELECT query, calls, total_time / (calls + failures), max_time, total_time
   FROM pg_stat_queries WHERE toplevel AND calls > 0 ORDER BY total_time DESC LIMIT ${LISTED_MAX}`;
 
 export async function overviewReport(viewer: Viewer, ports: ReportPorts): Promise<Activity> {
@@ -40,5 +43,5 @@ export async function overviewReport(viewer: Viewer, ports: ReportPorts): Promis
 
 function slowOf([query, ...numbers]: Row): SlowStatement {
   const [calls = 0, meanMs = 0, maxMs = 0, totalMs = 0] = numbers.map(Number);
-  return { query: query ?? '', calls, meanMs, maxMs, totalMs };
+  return { query: shortenStatement(query ?? '', QUERY_SHOWN_MAX), calls, meanMs, maxMs, totalMs };
 }

@@ -1,8 +1,10 @@
 /** Computes the Statements tab from `pg_stat_queries` and `pg_stat_index_suggestions`, which check the privileges. */
-import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
+import { describeCondition } from '../../../../sql/errors/condition-names.ts';
+import { shortenStatement } from '../../../base/shorten-statement.ts';
 import type { ReportPorts } from './report.ts';
 import type { IndexSuggestion, StatementSummary, StatementsReport } from './statements-types.ts';
 import type { Row, Viewer } from './viewer.ts';
+import { literalOf } from './viewer.ts';
 
 const STATEMENTS_MAX = 100;
 const SUGGESTIONS_MAX = 20;
@@ -47,7 +49,7 @@ function statementsQuery(prefix: string, ofDatabase: string): string {
 
 function suggestionsQuery(ofDatabase: string): string {
   return `
-    SELECT ${KEY}, d.datname, relname, command, left(query, ${EXAMPLE_LENGTH_MAX}),
+    SELECT ${KEY}, d.datname, relname, command, query,
       calls, total_time, rows_read, rows_needed, ${agoMs('last_call')}
     FROM pg_stat_index_suggestions JOIN pg_database d ON d.oid = dbid
     WHERE ${ofDatabase} ORDER BY total_time DESC, rows_read DESC LIMIT ${SUGGESTION_ROWS_MAX}`;
@@ -60,7 +62,7 @@ export async function statementsReport(
 ): Promise<StatementsReport> {
   const choices = new URLSearchParams(argument);
   const database = choices.get('database')?.replaceAll('\0', '');
-  const ofDatabase = database === undefined ? 'true' : `d.datname = ${quoteLiteral(database)}`;
+  const ofDatabase = database === undefined ? 'true' : `d.datname = ${literalOf(database)}`;
   const prefix = choices.get('window') === 'total' ? '' : 'recent_';
   const rows = (await viewer.rows('Statements', statementsQuery(prefix, ofDatabase))) ?? [];
   const needs = widened(
@@ -85,7 +87,12 @@ export async function statementsReport(
     count,
     totalMs,
     hiddenCount: count - visibleCount,
-    suggestions: grouped(needs).slice(0, SUGGESTIONS_MAX),
+    suggestions: grouped(needs)
+      .slice(0, SUGGESTIONS_MAX)
+      .map((each) => ({
+        ...each,
+        queries: each.queries.map((query) => shortenStatement(query, EXAMPLE_LENGTH_MAX)),
+      })),
     databases: databases.map(([name]) => name ?? ''),
     collectedMs: numberOf(collectedMs),
     isCollecting: isCollecting !== 'f',
@@ -122,6 +129,7 @@ function summaryOf(
     calls,
     failures,
     lastSqlState: lastSqlState ?? undefined,
+    lastCondition: lastSqlState ? describeCondition(lastSqlState) : undefined,
     totalMs,
     p50Ms,
     p95Ms,

@@ -32,6 +32,8 @@ export interface StatementSummary {
   readonly calls: number;
   readonly failures: number;
   readonly lastSqlState: string | undefined;
+  /** The name of that SQLSTATE. */
+  readonly lastCondition: string | undefined;
   readonly totalMs: number;
   /** The percentiles are undefined if only nodes of an older release have run the statement. */
   readonly p50Ms: number | undefined;

@@ -3,9 +3,10 @@
  * served without SQL privileges. The rules are those of `pg_stat_activity`.
  */
 import type { TxnId } from '../../../base/ids.ts';
-import { TXNS_MAX } from '../bounds.ts';
+import { shortenStatement } from '../../../base/shorten-statement.ts';
+import { QUERY_READ_MAX, TXNS_MAX } from '../bounds.ts';
 import { shortId } from '../node-report.ts';
-import type { TransactionsReport } from './data-types.ts';
+import type { TransactionOwner, TransactionsReport } from './data-types.ts';
 import type { ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
 
@@ -15,18 +16,15 @@ const OWNERS_MAX = 5 * TXNS_MAX;
 
 export async function transactionsReport(
   viewer: Viewer,
-  { inspector }: ReportPorts,
+  { inspector, yieldIfDue }: ReportPorts,
 ): Promise<TransactionsReport> {
   const sessions = await inspector.transactionSessions(viewer.processId);
   const oldest = sessions.toSorted((a, b) => a.startMs - b.startMs).slice(0, OWNERS_MAX);
-  return {
-    owners: oldest.flatMap(({ txnIds, user, database, query }) =>
-      txnIds.map((id) => ({
-        id: shortId(id as TxnId),
-        user,
-        database,
-        query: query?.slice(0, QUERY_SHOWN_MAX),
-      })),
-    ),
-  };
+  const owners: TransactionOwner[] = [];
+  for (const { txnIds, user, role, database, query: text } of oldest) {
+    const query = text && shortenStatement(text.slice(0, QUERY_READ_MAX), QUERY_SHOWN_MAX);
+    for (const id of txnIds) owners.push({ id: shortId(id as TxnId), user, role, database, query });
+    await yieldIfDue();
+  }
+  return { owners };
 }

@@ -2,6 +2,7 @@
  * Runs the SQL of one report in the session of the person who views it, so that their privileges apply. A query that
  * fails leaves a note for the viewer and does not fail the report.
  */
+import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import type { PromptClient } from '../prompt/prompt-client.ts';
 import type { ResultLimits } from '../prompt/query-outcome.ts';
@@ -15,23 +16,32 @@ const REPORT_LIMITS: ResultLimits = { rows: 50_000, size: 16 << 20 };
 /** Pins the search path, so that no object created by another role runs with the viewer's privileges. */
 const SAFE_SEARCH_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
 
+/** Quotes a string so that it is safe whatever `standard_conforming_strings` is, which a database's owner can set. */
+export function literalOf(value: string): string {
+  return `E'${value.replaceAll(/['\\]/g, '$&$&')}'`;
+}
+
 export class Viewer {
   readonly #client: PromptClient;
+  readonly #inspector: SqlInspector;
   readonly #late = new AbortController();
   readonly #timer: Timer;
   /** Sentences that say what is missing from the report, and why. */
   readonly problems: string[] = [];
 
-  constructor(client: PromptClient, env: Env) {
+  constructor(client: PromptClient, env: Env, inspector: SqlInspector) {
     this.#client = client;
+    this.#inspector = inspector;
     this.#timer = env.scheduler.after(REPORT_MAX_MS, () => {
       this.#late.abort();
       client.cancel();
     });
   }
 
+  /** The client learns of a revoked privilege only with its next query, so the node's current roles count too. */
   get isSuperuser(): boolean {
-    return this.#client.isSuperuser;
+    const role = this.#inspector.session(this.processId)?.role();
+    return this.#client.isSuperuser && role?.isSuperuser === true;
   }
 
   /** The process id of the viewer's session. */

@@ -102,13 +102,16 @@ export class ClientLogin {
   #disconnectReason: string | undefined;
   #user: string | undefined;
   #database = '';
+  #resolved: ClientNames | undefined;
   #isLogged = false;
 
   constructor(ports: LoginPorts) {
     this.#ports = ports;
   }
 
-  get names(): ClientNames {
+  /** Returns the role and the real name of the database for a session, and otherwise what the client has claimed. */
+  names(hasSession: boolean): ClientNames {
+    if (hasSession && this.#resolved !== undefined) return this.#resolved;
     return { user: this.#user ?? '', database: this.#database };
   }
 
@@ -236,6 +239,7 @@ export class ClientLogin {
     const shown = encryption === undefined ? undefined : sessionEncryptionOf(encryption);
     const { isSuperuser } = applicant;
     const [admittedTo = database] = caller.databaseNames;
+    this.#resolved = { user: applicant.roleName, database: admittedTo };
     const admitted = {
       startup,
       user,

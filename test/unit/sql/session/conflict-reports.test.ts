@@ -70,6 +70,14 @@ describe('a 40001', () => {
     expect(error.hint).toContain('FOR UPDATE');
   });
 
+  it('shortens the column list of a long statement, and keeps a password hidden', async () => {
+    const columns = Array.from({ length: 200 }, (_, i) => `items.n AS n_${i}`).join(', ');
+    const long = await conflictOf([`SELECT ${columns} FROM items WHERE id = 1`], BUMP);
+    expect(long.detail).toContain('read by: SELECT items.n AS n_0, ... FROM items WHERE id = 1');
+    const login = `SELECT ${columns}, shelf AS password FROM items WHERE id = 1 AND shelf <> 'secret'`;
+    expect((await conflictOf([login], BUMP)).detail).toMatch(/WHERE id = \$1 AND shelf <> \$2$/m);
+  });
+
   it('is explained on the single-row fast path', async () => {
     const read = 'SELECT n FROM items WHERE id = 1';
     for (const text of [read, read, BUMP, BUMP]) await reader.query(text);
@@ -178,6 +186,20 @@ describe('pg_stat_conflicts', () => {
       BUMP,
     );
     expect(await rows('query')).toEqual([['SELECT n FROM items WHERE id = $1 AND shelf <> $2']]);
+  });
+
+  it('tells a leader change from a conflict with another transaction', async () => {
+    await conflictOf(['SELECT n FROM items WHERE id = 1'], BUMP);
+    await writer.query('ALTER RANGE 1 TRANSFER LEADER TO 1');
+    await reader.query('BEGIN; SELECT n FROM items WHERE id = 2 FOR UPDATE');
+    await reader.query('UPDATE items SET n = 5 WHERE id = 2');
+    await cluster.crash(1);
+    await expect(reader.query('COMMIT')).rejects.toMatchObject({ code: '40001' });
+    await cluster.restart(1);
+    expect(await rows('cause, relname')).toEqual([
+      ['leader change', null],
+      ['data', 'items'],
+    ]);
   });
 
   it('counts a replay that hides a conflict from the client', async () => {

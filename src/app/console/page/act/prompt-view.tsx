@@ -1,51 +1,38 @@
 /** The SQL prompt: a transcript of queries and responses, with the input field below it. */
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { About } from '../../api.ts';
-import { messageOf } from '../net/requests.ts';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Login } from '../net/sql-session.ts';
 import { LoginRefusal } from '../net/sql-session.ts';
-import { Panel } from '../parts/panel.tsx';
-import type { Exchange } from './exchange-view.tsx';
-import { ExchangeView } from './exchange-view.tsx';
 import { LoginForm } from '../parts/login-form.tsx';
-import { PromptSessions } from './prompt-sessions.ts';
+import { Panel } from '../parts/panel.tsx';
+import type { ViewProps } from '../view-props.ts';
+import { ExchangeView } from './exchange-view.tsx';
 import { SqlInput } from './sql-input.tsx';
-import { hidePasswords } from '../../../../base/hide-passwords.ts';
-
-const EXCHANGES_MAX = 20;
 
 const TRANSACTION_WORDS = { open: 'in a transaction', failed: 'in a failed transaction' };
 
 interface Props {
-  readonly about: About;
+  readonly view: ViewProps;
   /** The nodes that the prompt may connect to. */
   readonly nodes: readonly number[];
-  readonly login: Login;
-  readonly onLogin: (login: Login) => void;
 }
 
-export function PromptView({ about, nodes, login, onLogin }: Props) {
-  const [node, setNode] = useState(about.node ?? nodes[0] ?? 1);
-  const [exchanges, setExchanges] = useState<readonly Exchange[]>([]);
+/** Renders nothing in a hidden tab, so that the page has only one prompt at a time. */
+export function PromptView(props: Props) {
+  return props.view.isShown ? <ShownPrompt {...props} /> : null;
+}
+
+function ShownPrompt({ view: { about, login, onLogin, prompt }, nodes }: Props) {
+  const { sessions, exchanges, setNode, node = nodes[0] ?? 1 } = prompt;
   const [isLoggingIn, setIsLoggingIn] = useState(false);
-  const sessions = useMemo(() => new PromptSessions(login), [login]);
-  const count = useRef(0);
   const transcript = useRef<HTMLDivElement>(null);
-  useEffect(() => () => sessions.close(), [sessions]);
   useLayoutEffect(() => {
     const last = transcript.current?.lastElementChild;
     if (last instanceof HTMLElement) transcript.current?.scrollTo(0, last.offsetTop);
   }, [exchanges]);
 
   const run = async (sql: string): Promise<void> => {
-    const asked = { id: count.current++, node, sql: hidePasswords(sql) };
-    setExchanges((all) => [
-      ...all.filter(({ id, answer }) => answer === undefined || id > asked.id - EXCHANGES_MAX),
-      asked,
-    ]);
-    const answer = await sessions.query(node, sql).catch(reasonOf);
-    if (answer instanceof LoginRefusal) setIsLoggingIn(true);
-    setExchanges((all) => all.map((each) => (each === asked ? { ...asked, answer } : each)));
+    const answer = await prompt.run(node, sql);
+    if (answer instanceof LoginRefusal && answer.needsOtherLogin) setIsLoggingIn(true);
   };
   const views = useMemo(
     () => exchanges.map((each) => <ExchangeView key={each.id} exchange={each} />),
@@ -67,7 +54,7 @@ export function PromptView({ about, nodes, login, onLogin }: Props) {
         </select>
       )}
       <button aria-expanded={isLoggingIn} onClick={() => setIsLoggingIn(!isLoggingIn)}>
-        user {about.user ?? login.user ?? 'quorate'}, database {login.database ?? 'quorate'}
+        user {login.user}, database {login.database}
       </button>
     </>
   );
@@ -88,14 +75,11 @@ export function PromptView({ about, nodes, login, onLogin }: Props) {
         {views}
       </div>
       <SqlInput
+        state={prompt.input}
         isRunning={exchanges.some((each) => each.node === node && each.answer === undefined)}
         onRun={(sql) => void run(sql)}
         onCancel={() => sessions.at(node)?.cancel()}
       />
     </Panel>
   );
-}
-
-function reasonOf(error: unknown): LoginRefusal | string {
-  return error instanceof LoginRefusal ? error : messageOf(error);
 }

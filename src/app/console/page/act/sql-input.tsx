@@ -2,40 +2,45 @@
  * The SQL input field. Enter runs the query, and Shift+Enter starts a new line. The arrow keys on the first or last
  * line browse the history.
  */
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { hidePasswords } from '../../../../base/hide-passwords.ts';
 
 const HISTORY_MAX = 100;
 const ROWS_MAX = 10;
 
+export interface InputState {
+  text: string;
+  /** Earlier queries, newest first. */
+  history: readonly string[];
+  /** The position in the history, or -1 for new text. `draft` saves that text while the user browses. */
+  at: number;
+  draft: string;
+}
+
 interface Props {
+  readonly state: InputState;
   readonly isRunning: boolean;
   readonly onRun: (sql: string) => void;
   readonly onCancel: () => void;
 }
 
-export function SqlInput({ isRunning, onRun, onCancel }: Props) {
-  const [text, setText] = useState('');
-  /**
-   * The query history, newest first. `at` is the position in it, or -1 for new text. `draft` saves that text while the
-   * user browses.
-   */
-  const history = useRef({ texts: [] as string[], at: -1, draft: '' });
-
+export function SqlInput({ state, isRunning, onRun, onCancel }: Props) {
+  const [text, show] = useState(state.text);
+  const setText = (next: string): void => show((state.text = next));
   const run = (sql: string): void => {
     if (isRunning || sql.trim() === '') return;
     const kept = hidePasswords(sql);
-    const others = history.current.texts.filter((each) => each !== kept);
-    history.current = { texts: [kept, ...others].slice(0, HISTORY_MAX), at: -1, draft: '' };
+    const others = state.history.filter((each) => each !== kept);
+    Object.assign(state, { history: [kept, ...others].slice(0, HISTORY_MAX), at: -1, draft: '' });
     setText('');
     onRun(sql);
   };
   const recall = (step: number): void => {
-    const { texts, at } = history.current;
-    if (at + step < -1 || at + step >= texts.length) return;
-    if (at === -1) history.current.draft = text;
-    history.current.at += step;
-    setText(texts[at + step] ?? history.current.draft);
+    const { history, at } = state;
+    if (at + step < -1 || at + step >= history.length) return;
+    if (at === -1) state.draft = text;
+    state.at += step;
+    setText(history[state.at] ?? state.draft);
   };
   const onKeyDown = (event: KeyboardEvent & { currentTarget: HTMLTextAreaElement }): void => {
     if (event.isComposing || event.shiftKey) return;

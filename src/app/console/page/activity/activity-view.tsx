@@ -5,7 +5,7 @@ import { messageOf, post } from '../net/requests.ts';
 import { useReport } from '../net/use-report.ts';
 import { ReportView } from '../parts/report-view.tsx';
 import type { ViewProps } from '../view-props.ts';
-import { ConflictLists } from './conflict-lists.tsx';
+import { ConflictLists, LeaderChangeList } from './conflict-lists.tsx';
 import type { Contended } from './contention.ts';
 import { withSample } from './contention.ts';
 import { ErrorLists } from './error-lists.tsx';
@@ -46,6 +46,7 @@ export function ActivityView(view: ViewProps) {
             {(found) => (
               <>
                 <ErrorLists report={found} />
+                <LeaderChangeList report={found} />
                 <ConflictLists report={found} />
               </>
             )}

@@ -1,9 +1,8 @@
 /** Lists the errors that clients have received, and the statements that have failed. */
-import { ERROR_CLASSES, errorClassOf } from '../../../../base/error-classes.ts';
 import type { FailuresReport } from '../../reports/activity-types.ts';
 import { formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
-import { DATABASE, LAST, STATEMENT, USER } from './fields.tsx';
+import { DATABASE, Details, LAST, STATEMENT, USER } from './fields.tsx';
 
 export function ErrorLists({ report: { errors, failing } }: { report: FailuresReport }) {
   return (
@@ -16,7 +15,7 @@ export function ErrorLists({ report: { errors, failing } }: { report: FailuresRe
         fields={[
           {
             name: 'error',
-            text: ({ sqlState, isLogin }) => describe(sqlState) + (isLogin ? ', at login' : ''),
+            text: (each) => describe(each) + (each.isLogin ? ', at login' : ''),
           },
           USER,
           DATABASE,
@@ -31,10 +30,12 @@ export function ErrorLists({ report: { errors, failing } }: { report: FailuresRe
           none=""
           note="The counts run from the start of each node, or from the last reset of the Statements tab."
           items={failing}
+          keyOf={({ query, user, database }) => JSON.stringify([query, user, database])}
+          details={({ query }) => <Details query={query} />}
           sortBy="last"
           fields={[
             STATEMENT,
-            { name: 'last error', text: ({ sqlState }) => describe(sqlState) },
+            { name: 'last error', text: describe },
             USER,
             DATABASE,
             { name: 'failures', amount: ({ failures }) => failures, format: formatNumber },
@@ -47,6 +48,6 @@ export function ErrorLists({ report: { errors, failing } }: { report: FailuresRe
   );
 }
 
-function describe(sqlState: string): string {
-  return `${sqlState} ${ERROR_CLASSES[errorClassOf(sqlState)]}`;
+function describe({ sqlState, condition }: { sqlState: string; condition: string }): string {
+  return `${sqlState} ${condition}`;
 }

@@ -1,11 +1,13 @@
-/** The columns that several lists of the Activity tab have. */
+/** The columns and details that several lists of the Activity tab have. */
+import type { ComponentChildren } from 'preact';
 import { formatMs } from '../parts/format.ts';
 import type { Field } from '../parts/list.tsx';
+import { Statement } from '../parts/statement.tsx';
 
 export const STATEMENT: Field<{ readonly query: string }> = {
   name: 'statement',
   text: ({ query }) => query,
-  show: ({ query }) => <code>{query}</code>,
+  show: ({ query }) => <Statement query={query} />,
 };
 
 export const USER: Field<{ readonly user: string }> = { name: 'user', text: ({ user }) => user };
@@ -21,3 +23,12 @@ export const LAST: Field<{ readonly lastMs: number }> = {
   amount: ({ lastMs }) => -lastMs,
   format: (ms) => `${formatMs(-ms)} ago`,
 };
+
+export function Details({ query, children }: { query: string; children?: ComponentChildren }) {
+  return (
+    <div class="statement-details">
+      <pre>{query}</pre>
+      {children && <p class="faint">{children}</p>}
+    </div>
+  );
+}

@@ -8,8 +8,9 @@ import type {
 } from '../../reports/activity-types.ts';
 import { formatMs, formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
+import { Statement } from '../parts/statement.tsx';
 import type { Contended } from './contention.ts';
-import { DATABASE, USER } from './fields.tsx';
+import { DATABASE, Details } from './fields.tsx';
 
 interface Props {
   readonly activity: ActivityReport;
@@ -42,6 +43,9 @@ export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props)
       none="No session is waiting for a lock."
       items={waits}
       keyOf={({ waiter, lock }) => `${waiter.pid} ${lock.table} ${lock.row}`}
+      details={({ waiter, holders }) =>
+        [waiter, ...holders.slice(0, HOLDERS_SHOWN_MAX)].map(detailsOf)
+      }
       sortBy="time"
       fields={[
         { name: 'lock', text: ({ lock }) => `${lock.table} ${lock.row}` },
@@ -77,14 +81,15 @@ export function SessionList({ activity: { sessions, busyCount }, onSignal }: Pro
       note={isCut && `These are ${sessions.length} of ${formatNumber(busyCount)} busy sessions.`}
       items={sessions.filter(({ activity }) => activity !== undefined && activity.state !== 'idle')}
       keyOf={({ pid }) => pid}
+      details={detailsOf}
       sortBy="time"
       fields={[
         {
           name: 'statement',
           text: ({ activity }) => activity?.query ?? '',
-          show: ({ activity }) => <code>{activity?.query}</code>,
+          show: ({ activity }) => <Statement query={activity?.query ?? ''} />,
         },
-        USER,
+        { name: 'user', text: ({ role }) => role },
         DATABASE,
         { name: 'application', text: ({ activity }) => activity?.application ?? '' },
         { name: 'session', text: ({ pid }) => `${pid}` },
@@ -120,8 +125,16 @@ export function ContentionList({ contended }: { contended: readonly Contended[] 
   );
 }
 
-function textOf({ pid, user, activity }: BusySession): string {
-  return `${user} ${pid} ${activity?.query ?? ''}`;
+function detailsOf({ pid, node, user, activity }: BusySession) {
+  return (
+    <Details key={pid} query={activity?.query ?? ''}>
+      Session {pid} on node {node} logged in as <bdi>{user}</bdi>.
+    </Details>
+  );
+}
+
+function textOf({ pid, role, activity }: BusySession): string {
+  return `${role} ${pid} ${activity?.query ?? ''}`;
 }
 
 function stateOf({ activity, blockedBy }: BusySession): string {
@@ -134,17 +147,17 @@ interface SessionProps extends Pick<Props, 'onSignal'> {
 }
 
 function Party({ session, onSignal }: SessionProps) {
-  const { pid, user, database, activity } = session;
+  const { pid, role, database, activity } = session;
   const age = activity?.transactionMs;
   return (
     <div class="party">
       {activity ? (
-        <code>{activity.query}</code>
+        <Statement query={activity.query} />
       ) : (
         <span class="faint">You may not see the statement.</span>
       )}
       <span class="faint">
-        <bdi>{user}</bdi> in <bdi>{database}</bdi>, session {pid}
+        <bdi>{role}</bdi> in <bdi>{database}</bdi>, session {pid}
         {activity && `, ${stateOf(session)}`}
         {age !== undefined && `, began ${formatMs(age)} ago`}
       </span>

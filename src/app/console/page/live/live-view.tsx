@@ -20,7 +20,7 @@ const EVERY_MS = { node: 500, demo: 250, slowMotion: 100 };
 const OWNERS_EVERY_MS = 1000;
 
 export function LiveView(view: ViewProps) {
-  const { about, isShown, login, onLogin } = view;
+  const { about, isShown, login } = view;
   const [feed] = useState(() => new SnapshotFeed());
   const [latest, setLatest] = useState<ClusterSnapshot>();
   const [held, setHeld] = useState<PausedHistory>();
@@ -94,7 +94,7 @@ export function LiveView(view: ViewProps) {
             {isAtDemo && (
               <TourView feed={feed} nodeCount={nodes.length} login={login} onChoose={choose} />
             )}
-            <PromptView about={about} nodes={nodes} login={login} onLogin={onLogin} />
+            <PromptView view={view} nodes={nodes} />
           </>
         }
       />

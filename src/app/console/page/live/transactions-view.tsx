@@ -6,9 +6,11 @@ import type { TxnInRange, TxnDetail } from '../../cluster-snapshot.ts';
 import type { TransactionOwner } from '../../reports/data-types.ts';
 import { counted } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
+import { Statement } from '../parts/statement.tsx';
 
 /** Maximum number of ranges shown for one transaction. */
 const RANGES_SHOWN_MAX = 8;
+const STATEMENT_LENGTH_MAX = 100;
 
 /** The sessions behind the transactions, or `log in` if the viewer needs a SQL session to see them. */
 export type Owners = readonly TransactionOwner[] | 'log in';
@@ -48,7 +50,7 @@ function Transaction({ txn, owner }: { txn: TxnDetail; owner: TransactionOwner |
       {owner && (
         <span class="owner">
           <b>
-            <bdi>{owner.user}</bdi>
+            <bdi>{owner.role}</bdi>
           </b>{' '}
           in <bdi>{owner.database}</bdi>
         </span>
@@ -66,9 +68,9 @@ function Transaction({ txn, owner }: { txn: TxnDetail; owner: TransactionOwner |
         </span>
       )}
       {owner?.query !== undefined && (
-        <code class="statement" title={owner.query}>
-          {owner.query}
-        </code>
+        <span class="statement" title={owner.query}>
+          <Statement query={owner.query} lengthMax={STATEMENT_LENGTH_MAX} />
+        </span>
       )}
     </li>
   );

@@ -54,7 +54,13 @@ async function fetchJson<Answer>(path: string, init: RequestInit): Promise<Answe
     // Use an absolute URL. A relative one would inherit any credentials in the page's address, which `fetch` rejects.
     const response = await fetch(location.origin + path, init);
     if (response.ok) return (await response.json()) as Answer;
-    throw new Refusal((await response.text()).trim(), response.status);
+    // A proxy may answer with a whole page, or with nothing.
+    const isText = response.headers.get('content-type')?.startsWith('text/plain') === true;
+    const text = isText ? (await response.text()).trim() : '';
+    throw new Refusal(
+      text || `${location.host} answered with HTTP status ${response.status}`,
+      response.status,
+    );
   } catch (error) {
     throw error instanceof Refusal ? error : new Refusal(`${location.host} is not responding`);
   }

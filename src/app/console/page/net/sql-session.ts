@@ -6,12 +6,20 @@ const GONE = 410;
 
 export type Login = Omit<SessionRequest, 'node'>;
 
+/** The bootstrap superuser and the first database, under the names that all reports use. */
+export const DEFAULT_NAME = 'postgres';
+
 export class LoginRefusal extends Refusal {
   readonly problem: SqlProblem;
 
   constructor(problem: SqlProblem) {
     super(`Cannot log in: ${problem.message}`);
     this.problem = problem;
+  }
+
+  /** False if another login would not help, for example while the node has no quorum. */
+  get needsOtherLogin(): boolean {
+    return /^(?:28|3D|42|55)/.test(this.problem.code);
   }
 }
 

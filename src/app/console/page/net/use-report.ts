@@ -38,7 +38,7 @@ export function useReport<Name extends keyof Reports>(
       sessions
         .use((id) => post('/console/api/session/report', { ...id, name, argument }), database)
         .catch((error: unknown) => {
-          if (error instanceof LoginRefusal) setRefused(subject);
+          setRefused(error instanceof LoginRefusal && error.needsOtherLogin ? subject : undefined);
           throw error;
         }),
     (data) => setLatest({ subject, data: data as ReportAnswer<Name> }),

@@ -4,7 +4,7 @@
  */
 import type { InSession } from '../../api.ts';
 import type { Login } from './sql-session.ts';
-import { LoginRefusal, SqlSession, isGone } from './sql-session.ts';
+import { DEFAULT_NAME, LoginRefusal, SqlSession, isGone } from './sql-session.ts';
 
 /** A node allows each caller only a few sessions, so the least recently used one is closed beyond this number. */
 const SESSIONS_MAX = 3;
@@ -20,7 +20,7 @@ export class ViewerSessions {
 
   /** Sends a request in a session of `database`, which defaults to the login's. */
   use<Answer>(ask: (id: InSession) => Promise<Answer>, database?: string): Promise<Answer> {
-    const name = database ?? this.#login.database ?? 'quorate';
+    const name = database ?? this.#login.database ?? DEFAULT_NAME;
     const session =
       this.#byDatabase.get(name) ?? new ViewerSession({ ...this.#login, database: name });
     this.#byDatabase.delete(name);

@@ -141,7 +141,8 @@ function Rows<Item>(props: RowsProps<Item>) {
   const rowOf = (item: Item, i: number) => {
     const key = keyOf?.(item) ?? from + i;
     const isOpen = open.includes(key);
-    const toggle = (): void => setOpen(isOpen ? open.filter((k) => k !== key) : [...open, key]);
+    const toggle = (): void =>
+      setOpen(isOpen ? open.filter((k) => k !== key) : [...open.slice(1 - PAGE_ROWS), key]);
     return (
       <Fragment key={key}>
         <tr role="row">

@@ -1,6 +1,7 @@
 /** The form for the user and database of the page's SQL sessions. The password is kept only in the page's memory. */
 import { useState } from 'preact/hooks';
 import type { Login } from '../net/sql-session.ts';
+import { DEFAULT_NAME } from '../net/sql-session.ts';
 
 interface Props {
   readonly login: Login;
@@ -15,7 +16,7 @@ export function LoginForm({ login, fixedUser, onLogin }: Props) {
     <label>
       {name}{' '}
       <input
-        {...(name === 'password' ? { type: 'password' } : { placeholder: 'quorate' })}
+        {...(name === 'password' ? { type: 'password' } : { placeholder: DEFAULT_NAME })}
         size={10}
         autocomplete="off"
         autocapitalize="off"

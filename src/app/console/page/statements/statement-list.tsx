@@ -2,6 +2,7 @@
 import type { StatementSummary, StatementsReport } from '../../reports/statements-types.ts';
 import { counted, formatMs, formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
+import { Statement } from '../parts/statement.tsx';
 import { Command } from './suggested-indexes.tsx';
 
 interface Props {
@@ -34,7 +35,7 @@ export function StatementList({ report, isTotal }: Props) {
           text: ({ query }) => query,
           show: ({ query, commands }) => (
             <>
-              <code>{query}</code>
+              <Statement query={query} />
               {commands.length > 0 && <span class="lacks-index">index suggested</span>}
             </>
           ),
@@ -87,8 +88,9 @@ function Details({ statement }: { readonly statement: StatementSummary }) {
       <p class="faint">
         Read {counted(rowsRead, 'row')}, and returned or changed {formatNumber(rows)}. The slowest
         execution took {formatMs(maxMs)}.
-        {lastSqlState !== undefined && ` The last failure had SQLSTATE ${lastSqlState}.`} Query id{' '}
-        {queryId}.
+        {lastSqlState !== undefined &&
+          ` The last failure was ${lastSqlState} ${statement.lastCondition ?? ''}.`}{' '}
+        Query id {queryId}.
       </p>
       {plan !== undefined && (
         <>

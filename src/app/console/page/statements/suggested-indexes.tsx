@@ -3,6 +3,7 @@ import { useRef, useState } from 'preact/hooks';
 import type { IndexSuggestion } from '../../reports/statements-types.ts';
 import { counted, formatMs, formatNumber } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
+import { Statement } from '../parts/statement.tsx';
 
 const SHOWN_AT_FIRST = 3;
 
@@ -55,7 +56,7 @@ function Suggestion({ suggestion }: { readonly suggestion: IndexSuggestion }) {
       <Command command={command} />
       {queries.map((query) => (
         <p key={query} class="example faint">
-          for <code>{query}</code>
+          for <Statement query={query} />
         </p>
       ))}
       {queryCount > queries.length && <p class="faint">and {queryCount - queries.length} more</p>}
