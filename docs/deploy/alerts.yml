@@ -122,6 +122,43 @@ groups:
         annotations:
           summary: |-
             The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}, so its CPU is overloaded.
+      - alert: QuorateStalls
+        expr: |
+          count_over_time(((increase(quorate_loop_stall_seconds_total[1m])) > 0)[15m:1m]) >= 3
+        labels: { condition: stalls, severity: warning }
+        annotations:
+          summary: |-
+            The event loop of {{ $labels.instance }} has stalled. Check the CPU load of its host.
+      - alert: QuorateStalls
+        expr: |
+          (increase(quorate_loop_stall_seconds_total[15m])) >= 1
+          unless count_over_time(((increase(quorate_loop_stall_seconds_total[1m])) > 0)[15m:1m]) >= 3
+        labels: { condition: stalls, severity: notice }
+        annotations:
+          summary: |-
+            The event loop of {{ $labels.instance }} has stalled. Check the CPU load of its host.
+      - alert: QuorateElections
+        expr: |
+          count_over_time((sum by (job) (increase(quorate_raft_elections_total[1m])) > 0)[15m:1m]) >= 3
+        labels: { condition: elections, severity: warning }
+        annotations:
+          summary: |-
+            Ranges have lost their leaders. Run "quorate doctor".
+      - alert: QuorateElections
+        expr: |
+          sum by (job) (increase(quorate_raft_elections_total[15m])) >= 1
+          unless count_over_time((sum by (job) (increase(quorate_raft_elections_total[1m])) > 0)[15m:1m]) >= 3
+        labels: { condition: elections, severity: notice }
+        annotations:
+          summary: |-
+            Ranges have lost their leaders. Run "quorate doctor".
+      - alert: QuorateOutage
+        expr: |
+          sum by (job) (increase(quorate_sql_unavailable_total[15m])) > 0
+        labels: { condition: outage, severity: warning }
+        annotations:
+          summary: |-
+            Requests have failed because a range had no reachable leader. Run "quorate doctor".
       - alert: QuorateConnections
         expr: |
           quorate_clients > 0.9 * quorate_clients_max
@@ -141,7 +178,7 @@ groups:
             The replicas of node {{ $labels.node }} are {{ $value | humanizeDuration }} behind their leaders.
       - alert: QuorateClockOffset
         expr: |
-          quorate_peer_clock_ahead_seconds > 0.1
+          quorate_peer_clock_ahead_seconds - quorate_peer_round_trip_seconds / 2 > 0.1
         for: 2m
         labels: { condition: clock-offset, severity: warning }
         annotations:
@@ -185,7 +222,7 @@ groups:
         labels: { condition: server-errors, severity: warning }
         annotations:
           summary: |-
-            {{ $value | printf "%.0f" }} requests failed in the last 15 minutes: see the other warnings, the console's Activity tab and the logs of the nodes.
+            {{ $value | printf "%.0f" }} requests failed in the last 15 minutes: the console's Activity tab lists them, and the logs of the nodes may show the cause.
       - alert: QuorateServerErrors
         expr: |
           sum by (job) (increase(quorate_sql_errors_total{class=~"53|58|72|40003|XX"}[15m])) >= 1
@@ -193,7 +230,7 @@ groups:
         labels: { condition: server-errors, severity: notice }
         annotations:
           summary: |-
-            {{ $value | printf "%.0f" }} requests failed in the last 15 minutes: see the other warnings, the console's Activity tab and the logs of the nodes.
+            {{ $value | printf "%.0f" }} requests failed in the last 15 minutes: the console's Activity tab lists them, and the logs of the nodes may show the cause.
       - alert: QuorateConflicts
         expr: |
           sum by (job) (increase(quorate_sql_errors_total{class=~"40001|40P01"}[15m])) >= 10
