@@ -33,7 +33,8 @@ import {
 import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
 import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
 import { includes } from '../../../src/base/kv/lock-strength.ts';
-import { KvError, LeaderChange } from '../../../src/base/kv/kv-errors.ts';
+import type { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { LeaderChange } from '../../../src/base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../src/base/kv/keyspace.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
