@@ -108,7 +108,7 @@ export function testDataTab(shared: () => SharedConsole): void {
     expect(await width()).toBe(390);
     await tab.viewAs('clerk');
     await transaction.waitFor({ state: 'detached' });
-    await tab.panel('Transactions').getByText('quorate in shop').waitFor();
+    await tab.panel('Transactions').getByText('postgres in shop').waitFor();
     expect(await transaction.count()).toBe(0);
     await tab.viewAs('quorate');
     shop.close();
