@@ -11,12 +11,7 @@ import type { Incidents, NodeStatus } from './status.ts';
 type ByMinute = readonly number[];
 
 export function incidentFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
-  const stalls = nodes.flatMap(stallFindings);
-  const remedy =
-    stalls.length > 0
-      ? 'stalls are the likely cause, so fix those first'
-      : 'unless a node was stopped, check the logs of the nodes and the network between them';
-  return [...stalls, ...electionFindings(nodes, remedy), ...outageFindings(nodes, remedy)];
+  return [...nodes.flatMap(stallFindings), ...electionFindings(nodes), ...outageFindings(nodes)];
 }
 
 function stallFindings(node: NodeStatus): readonly Finding[] {
@@ -31,19 +26,19 @@ function stallFindings(node: NodeStatus): readonly Finding[] {
   return [aboutNode(node.nodeId, 'stalls', text, severityOf(delays))];
 }
 
-function electionFindings(nodes: readonly NodeStatus[], remedy: string): readonly Finding[] {
+function electionFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   const elections = sumOf(nodes, 'elections');
   const count = totalOf(elections);
   if (count === 0) return [];
-  const text = `${count} ${count === 1 ? 'election' : 'elections'} replaced a lost leader ${when(elections)}: ${remedy}`;
+  const text = `${count} ${count === 1 ? 'election' : 'elections'} replaced a lost leader ${when(elections)}: ${remedyFor(elections, nodes)}`;
   return [{ id: 'elections', severity: severityOf(elections), text }];
 }
 
-function outageFindings(nodes: readonly NodeStatus[], remedy: string): readonly Finding[] {
+function outageFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   const failures = sumOf(nodes, 'unavailable');
   const count = totalOf(failures);
   if (count > 0) {
-    const text = `an outage failed ${count} ${count === 1 ? 'request' : 'requests'} with 58000 ${when(failures)}, because a range had no reachable leader: ${remedy}`;
+    const text = `an outage failed ${count} ${count === 1 ? 'request' : 'requests'} with 58000 ${when(failures)}, because a range had no reachable leader: ${remedyFor(failures, nodes)}`;
     return [{ id: 'outage', severity: 'warning', text }];
   }
   return nodes.flatMap((node) => {
@@ -51,9 +46,22 @@ function outageFindings(nodes: readonly NodeStatus[], remedy: string): readonly 
     const ms = totalOf(times);
     // A lack of quorum that continues has its own finding.
     if (ms < THRESHOLDS.noQuorumMs || (node.counters.rangesStuckNow ?? 0) > 0) return [];
-    const text = `some of its ranges had no quorum for about ${formatDuration(ms)} ${when(times)}: ${remedy}`;
+    const text = `some of its ranges had no quorum for about ${formatDuration(ms)} ${when(times)}: ${remedyFor(times, nodes)}`;
     return aboutNode(node.nodeId, 'outage', text, 'notice');
   });
+}
+
+/** Names the nodes that stalled in the same minute as one of the events, or in the minute before. */
+function remedyFor(events: ByMinute, nodes: readonly NodeStatus[]): string {
+  const stalled = nodes.filter((node) => {
+    const delays = sumOf([node], 'starvedMs', 'overloadedMs');
+    const near = events.flatMap((count, i) => (count > 0 ? delays.slice(i, i + 2) : []));
+    return totalOf(delays) >= THRESHOLDS.stallMs && totalOf(near) > 0;
+  });
+  if (stalled.length === 0)
+    return 'unless a node was stopped, check the logs of the nodes and the network between them';
+  const names = stalled.map(({ nodeId }) => `node ${nodeId}`).join(' and ');
+  return `${names} stalled at about that time, so fix that first`;
 }
 
 function sumOf(nodes: readonly NodeStatus[], ...keys: readonly (keyof Incidents)[]): ByMinute {

@@ -259,10 +259,12 @@ it('explains an outage that is over by its cause', () => {
   expect(
     findings(after({ unavailable: [0, 0, 9], elections: [0, 0, 3, 1], starvedMs: [0, 0, 7000] })),
   ).toEqual([
-    expect.stringMatching(/^an outage failed 9 requests .* 2 min ago.*stalls are the likely cause/),
+    expect.stringMatching(/^an outage failed 9 requests .* 2 min ago.*node 2 stalled at about/),
     expect.stringMatching(/^node 2: .* 7 s .* starved of CPU time/),
     expect.stringMatching(/^4 elections replaced a lost leader/),
   ]);
+  const [unrelated] = findings(after({ unavailable: [1], starvedMs: [0, 0, 0, 7000] }));
+  expect(unrelated).toContain('check the logs');
 });
 
 it('names the console only outside the console', () => {

@@ -41,7 +41,7 @@ const COLUMNS: readonly Column[] = [
     key: 'cpuCores',
     format: UNIT_FORMATS.cores,
     outlierFrom: 0.8,
-    conditions: ['cpu', 'stalls'],
+    conditions: ['cpu'],
   },
   {
     name: 'memory',
