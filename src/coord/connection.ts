@@ -23,6 +23,11 @@ export interface Reply {
   readonly command: string;
 }
 
+interface Socket {
+  readonly bytesWritten?: number;
+  readonly bytesRead?: number;
+}
+
 const guardedPools = new WeakSet<Pool>();
 
 export class Connection {
@@ -34,6 +39,13 @@ export class Connection {
   constructor(client: PoolClient) {
     this.#client = client;
     client.on('error', this.#onError);
+  }
+
+  /** The bytes so far, or zeros if the driver does not show its socket. */
+  get traffic(): { readonly sent: number; readonly received: number } {
+    const { connection } = this.#client as { readonly connection?: { readonly stream?: Socket } };
+    const { bytesWritten: sent = 0, bytesRead: received = 0 } = connection?.stream ?? {};
+    return { sent, received };
   }
 
   /** Runs one of the client's own statements. */
@@ -60,9 +72,18 @@ export class Connection {
     return untilAborted(send(this.#client), signal);
   }
 
-  async begin(mode: 'READ ONLY' | 'READ WRITE'): Promise<void> {
+  async begin(mode: 'READ ONLY' | 'READ WRITE', isolationLevel?: string): Promise<void> {
     this.#isInTransaction = true;
-    await this.ask(`BEGIN ${mode}`);
+    const level = isolationLevel === undefined ? '' : `, ISOLATION LEVEL ${isolationLevel}`;
+    await this.ask(`BEGIN ${mode}${level}`);
+  }
+
+  /** Begins a transaction that ignores the role and the search path that the connection has been left with. */
+  async beginAsLogin(mode: 'READ ONLY' | 'READ WRITE'): Promise<void> {
+    await this.begin(mode);
+    await this.ask(
+      'SET LOCAL search_path = pg_catalog, pg_temp; SET LOCAL SESSION AUTHORIZATION DEFAULT; SET LOCAL ROLE NONE',
+    );
   }
 
   /** Returns false if the transaction had already failed, so that COMMIT rolled it back. */

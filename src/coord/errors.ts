@@ -11,12 +11,26 @@ export class CoordError extends Error {
   }
 }
 
+/** A lock or lease could not be released, and stays until it expires. The work that it protected has been done. */
+export class ReleaseError extends CoordError {
+  override readonly name: string = 'ReleaseError';
+  /** What the body of `withLock` returned. */
+  readonly result: unknown;
+
+  constructor(message: string, cause: unknown, result?: unknown) {
+    super(SQLSTATE.NOT_RELEASED, message, cause);
+    this.result = result;
+  }
+}
+
 export const SQLSTATE = {
   CONNECTION_CLOSED: '08003',
   CONNECTION_FAILURE: '08006',
   NO_TRANSACTION: '25P01',
   FAILED_TRANSACTION: '25P02',
+  INVALID_TERMINATION: '2D000',
   OUTCOME_UNKNOWN: '40003',
+  NOT_RELEASED: '55000',
   LOCK_TIMEOUT: '55P03',
   LEASE_ENDED: '55Q02',
   QUERY_CANCELED: '57014',

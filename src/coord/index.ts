@@ -3,7 +3,7 @@
  * folder imports neither `pg` nor the rest of Quorate. Everything exported here is a supported interface.
  */
 export { campaign, observeLeader } from './election.ts';
-export { CoordError } from './errors.ts';
+export { CoordError, ReleaseError } from './errors.ts';
 export { lease } from './lease.ts';
 export { withLock } from './lock.ts';
 export { transaction } from './transaction.ts';

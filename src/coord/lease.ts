@@ -3,7 +3,7 @@
  * renewal. A timer enforces that deadline, independently of the renewals.
  */
 import { onAnyConnection, type Connection } from './connection.ts';
-import { CoordError, SQLSTATE } from './errors.ts';
+import { CoordError, ReleaseError, SQLSTATE } from './errors.ts';
 import type { Lease, LeaseOptions, Pool } from './types.ts';
 import { anySignal, GIVE_UP_MS, pause, TIMER_MAX_MS } from './waiting.ts';
 
@@ -26,7 +26,7 @@ export async function lease(pool: Pool, options: LeaseOptions = {}): Promise<Lea
 export function disposable<T extends object>(handle: T, kept: KeptLease): T {
   const { asyncDispose } = Symbol as { readonly asyncDispose?: symbol };
   if (asyncDispose === undefined) return handle;
-  return Object.assign(handle, { [asyncDispose]: () => kept.abandon() });
+  return Object.assign(handle, { [asyncDispose]: () => kept.release() });
 }
 
 /** A grant whose reply is lost leaves an unused lease, which expires. */
@@ -93,9 +93,27 @@ export class KeptLease {
 
   readonly revoke = (): Promise<void> => (this.#revoked ??= this.#revoke());
 
-  /** Revokes the lease if that is possible, and otherwise lets it expire. */
+  /** Revokes the lease after its work has succeeded with `result`. Rejects with `ReleaseError`. */
+  async release(result?: unknown): Promise<void> {
+    // The signal or an earlier `revoke` has already told the user that the lease is over.
+    if (this.signal.aborted) return this.abandon();
+    await this.revoke().catch((error: unknown) => {
+      throw this.#releaseError(error, result);
+    });
+  }
+
+  /** Revokes the lease where a rejection would hide another error. A failure becomes a warning of the process. */
   async abandon(): Promise<void> {
-    await this.revoke().catch(() => undefined);
+    const isReported = this.#revoked !== undefined;
+    await this.revoke().catch((error: unknown) => {
+      if (!isReported) process.emitWarning(this.#releaseError(error));
+    });
+  }
+
+  #releaseError(cause: unknown, result?: unknown): ReleaseError {
+    const what = this.fence === undefined ? `lease ${this.id}` : `lock "${this.fence.name}"`;
+    const message = `could not release ${what}, which expires within ${this.ttlMs} ms: ${(cause as Error).message}`;
+    return new ReleaseError(message, cause, result);
   }
 
   async #revoke(): Promise<void> {

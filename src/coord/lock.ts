@@ -29,7 +29,8 @@ export interface HeldLock {
 
 /**
  * Waits for the lock, runs `body`, and releases the lock when `body` has settled. `options.signal` cancels the wait.
- * Later it fires the lock's signal, but the lock stays held until `body` has stopped.
+ * Later it fires the lock's signal, but the lock stays held until `body` has stopped. If `body` succeeds and
+ * the release fails, it rejects with a `ReleaseError` that has the result.
  */
 export async function withLock<T>(
   pool: Pool,
@@ -39,11 +40,15 @@ export async function withLock<T>(
 ): Promise<T> {
   if (typeof body !== 'function') throw new TypeError('the third argument must be a function');
   const { lock, kept } = await acquire(pool, name, options);
+  let result: T;
   try {
-    return await body({ ...lock, signal: anySignal(lock.signal, options.signal) });
-  } finally {
+    result = await body({ ...lock, signal: anySignal(lock.signal, options.signal) });
+  } catch (error) {
     await kept.abandon();
+    throw error;
   }
+  await kept.release(result);
+  return result;
 }
 
 /** If the lease is lost during the wait, the request starts again with a new one, at the end of the queue. */

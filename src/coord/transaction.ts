@@ -1,14 +1,16 @@
 /**
  * Transactions that take effect at most once, although they are retried. Each attempt has a name. If the reply to its
- * COMMIT is lost, `coord.transaction_outcome` gives the final answer, and only an aborted attempt is repeated.
+ * COMMIT is lost, `coord.transaction_outcome` gives the final answer, and only an aborted attempt is repeated. The body
+ * cannot end the transaction, so all its statements commit with that name or not at all.
  */
-import { onAnyConnection, withConnection, type Connection } from './connection.ts';
+import { withConnection, type Connection } from './connection.ts';
 import { codeOf, CoordError, isNodeFailure, isTransient, SQLSTATE } from './errors.ts';
 import type { Fence } from './lease.ts';
+import { hasCommitted, nameTransaction, type NamedTransaction } from './outcome.ts';
+import { SilenceMonitor } from './silence-monitor.ts';
+import { endsTransaction, isolationLevelOf } from './statement-starts.ts';
 import type { CallOptions, Pool, Queryable } from './types.ts';
 import { anySignal, GIVE_UP_MS, retry } from './waiting.ts';
-
-const OUTCOME_WAIT_MS = 30_000;
 
 /** Runs `body` in a transaction, and runs it again after a conflict or a node's failure. It commits at most once. */
 export function transaction<T>(
@@ -27,14 +29,11 @@ export function runTransaction<T>(
 ): Promise<T> {
   const signal = anySignal(given);
   return retry({ signal, onRetry, giveUpMs: GIVE_UP_MS, isRetryable: isTransient }, async () => {
-    const id = crypto.randomUUID();
-    let committing: { readonly result: T } | undefined;
+    let committing: Finished<T> | undefined;
     try {
       return await withConnection(pool, signal, async (connection) => {
-        await begin(connection, id, fence);
-        const result = await runBody(connection, body);
-        committing = { result };
-        if (await connection.commit()) return result;
+        committing = await runBody(connection, SilenceMonitor.of(pool), fence, body);
+        if (await connection.commit()) return committing.result;
         const message = 'the transaction was rolled back, because one of its statements failed';
         throw new CoordError(SQLSTATE.FAILED_TRANSACTION, message);
       });
@@ -43,48 +42,74 @@ export function runTransaction<T>(
       const isCutOff = isNodeFailure(error) && codeOf(error) !== SQLSTATE.UNAVAILABLE;
       const isInDoubt = isUnknown || isCutOff || error === signal.reason;
       if (committing === undefined || !isInDoubt) throw error;
-      if (await hasCommitted(pool, id, onRetry)) return committing.result;
+      if (await hasCommitted(pool, committing.named, onRetry)) return committing.result;
       if (!isUnknown) throw error;
       throw new CoordError(SQLSTATE.CONNECTION_FAILURE, 'the commit did not succeed', error);
     }
   });
 }
 
-async function begin(connection: Connection, id: string, fence: Fence | undefined): Promise<void> {
-  await connection.begin('READ WRITE');
-  await connection.ask('SELECT coord.name_transaction($1)::text', [id]);
-  if (fence === undefined) return;
-  await connection.ask('SELECT coord.fence($1, $2)::text', [fence.name, `${fence.token}`]);
+interface Finished<T> {
+  readonly result: T;
+  readonly named: NamedTransaction;
 }
 
-/** A statement that `body` sends too late must not run outside the transaction. */
-async function runBody<T>(connection: Connection, body: (tx: Queryable) => Promise<T>): Promise<T> {
-  let isOpen = true;
-  const query = async (text: string, values?: unknown[]): Promise<unknown> => {
+async function begin(
+  connection: Connection,
+  fence: Fence | undefined,
+  isolationLevel?: string,
+): Promise<NamedTransaction> {
+  await connection.begin('READ WRITE', isolationLevel);
+  const named = await nameTransaction(connection);
+  if (fence === undefined) return named;
+  const values = [fence.name, `${fence.token}`];
+  await connection.ask('SELECT coord.fence($1, $2)::pg_catalog.text', values);
+  return named;
+}
+
+/** Begins the transaction and runs `body`. No statement of `body` can run outside the transaction. */
+async function runBody<T>(
+  connection: Connection,
+  monitor: SilenceMonitor,
+  fence: Fence | undefined,
+  body: (tx: Queryable) => Promise<T>,
+): Promise<Finished<T>> {
+  // Every statement waits for this promise, which keeps them in order, and ahead of the COMMIT.
+  let begun = begin(connection, fence);
+  await begun;
+  let [isFirst, isOpen] = [true, true];
+  let refusal: CoordError | undefined;
+  const query = async (statement: string, values?: unknown[]): Promise<unknown> => {
     if (!isOpen) throw new CoordError(SQLSTATE.NO_TRANSACTION, 'the transaction has already ended');
-    return connection.use((client) => client.query(text, values));
+    const text = textOf(statement);
+    if (endsTransaction(text)) {
+      const message =
+        'the body of a transaction cannot end it; return to commit, or throw to roll back';
+      refusal ??= new CoordError(SQLSTATE.INVALID_TERMINATION, message);
+    }
+    if (refusal !== undefined) throw refusal;
+    // The level cannot change after a query, and the naming was one.
+    const level = isFirst ? isolationLevelOf(text) : undefined;
+    isFirst = false;
+    if (level !== undefined)
+      begun = connection.ask('ROLLBACK').then(() => begin(connection, fence, level));
+    return monitor.run(connection, await begun, (client) => client.query(statement, values));
   };
+  let result: T;
+  let named: NamedTransaction;
   try {
-    return await body({ query } as Queryable);
+    result = await body({ query } as Queryable);
   } finally {
     isOpen = false;
+    named = await begun;
   }
+  if (refusal !== undefined) throw refusal;
+  return { result, named };
 }
 
-/** The caller's signal does not cancel the question, because a rejection must mean that nothing was committed. */
-async function hasCommitted(
-  pool: Pool,
-  id: string,
-  onRetry: CallOptions['onRetry'],
-): Promise<boolean> {
-  const options = { signal: AbortSignal.timeout(OUTCOME_WAIT_MS), onRetry };
-  try {
-    const { rows } = await onAnyConnection(pool, options, (connection) =>
-      connection.ask('SELECT coord.transaction_outcome($1)', [id]),
-    );
-    return rows[0]?.[0] === 'committed';
-  } catch (error) {
-    const message = `the outcome of the transaction is not known; ask for it with coord.transaction_outcome('${id}')`;
-    throw new CoordError(SQLSTATE.OUTCOME_UNKNOWN, message, error);
-  }
+/** `pg` also takes an object with the text. */
+function textOf(statement: unknown): string {
+  if (typeof statement === 'string') return statement;
+  const { text } = Object(statement) as { readonly text?: unknown };
+  return typeof text === 'string' ? text : '';
 }

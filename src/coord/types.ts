@@ -27,7 +27,7 @@ export interface QueryResult<R = Row> {
   readonly rowCount: number | null;
 }
 
-/** An open transaction. Its results are parsed by the pool's own type parsers. */
+/** An open transaction. It refuses COMMIT and ROLLBACK. Its results are parsed by the pool's own type parsers. */
 export interface Queryable {
   query<R = Row>(text: string, values?: unknown[]): Promise<QueryResult<R>>;
 }

@@ -18,9 +18,15 @@ export interface RetryOptions extends CallOptions {
   readonly isRetryable?: (error: unknown) => boolean;
 }
 
+/** `AbortSignal.any` refers to its sources weakly, and a timeout signal that is garbage collected never fires. */
+const sourcesOf = new WeakMap<AbortSignal, readonly AbortSignal[]>();
+
 /** Unlike a listener, this does not count toward the listener limit of a signal that many calls share. */
 export function anySignal(...signals: readonly (AbortSignal | undefined)[]): AbortSignal {
-  return AbortSignal.any(signals.filter((signal) => signal !== undefined));
+  const sources = signals.filter((signal) => signal !== undefined);
+  const combined = AbortSignal.any(sources);
+  sourcesOf.set(combined, sources);
+  return combined;
 }
 
 export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {

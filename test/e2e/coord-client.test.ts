@@ -1,5 +1,7 @@
 /** Tests `quorate/coord` with real `pg` pools against in-memory clusters that run in real time. */
 import { once } from 'node:events';
+import v8 from 'node:v8';
+import vm from 'node:vm';
 import pg from 'pg';
 import { describe, expect, it, type TestContext } from 'vitest';
 import type { Lock, Queryable, Revision } from '../../src/coord/index.ts';
@@ -202,6 +204,24 @@ describe('locks', () => {
     expect([await count('fenced'), await count('coord.leases')]).toEqual([16, 0]);
   });
 
+  it('report a failed release, without hiding the result or the error of the body', async (test) => {
+    const { poolOf } = await setUp(test);
+    const failing = (name: string, body: () => unknown): Promise<unknown> => {
+      const pool = poolOf();
+      return withLock(pool, name, () => pool.end().then(body));
+    };
+    const failure = { name: 'ReleaseError', code: '55000', cause: { code: '08003' } };
+    await expect(failing('a', () => 7)).rejects.toMatchObject({ ...failure, result: 7 });
+    const warned = once(process, 'warning');
+    await expect(failing('b', () => Promise.reject(new Error('own')))).rejects.toThrow(/^own$/);
+    expect(await warned).toMatchObject([failure]);
+    const pool = poolOf();
+    const handles = [await lease(pool), await campaign(pool, 'c', '')];
+    await pool.end();
+    for (const handle of handles)
+      await expect(handle[Symbol.asyncDispose]()).rejects.toMatchObject(failure);
+  });
+
   it('keep their holder and the order of their waiters when the node crashes', async (test) => {
     const { cluster, proxy, poolOf, queued } = await setUp(test, 3);
     const options = { ttlMs: 30_000 };
@@ -327,6 +347,161 @@ describe('transaction', () => {
       return attempt;
     });
     expect([result, await count('items')]).toEqual([attempts, 1]);
+  });
+
+  it('commits once after a lost reply, whatever state its connections have', async (test) => {
+    const { cluster, proxy, poolOf, count } = await setUp(test);
+    await cluster.query(`
+      CREATE ROLE tenant; CREATE ROLE other; CREATE ROLE app LOGIN NOINHERIT IN ROLE tenant, other;
+      GRANT USAGE ON SCHEMA coord TO tenant, other; GRANT ALL ON items TO PUBLIC;
+      CREATE SCHEMA odd; CREATE DOMAIN odd.text AS int; CREATE VIEW odd.pg_roles AS SELECT 1 AS oid`);
+    const rename = 'ALTER ROLE tenant RENAME TO renamed; CREATE ROLE tenant';
+    const states: {
+      left?: string;
+      fresh?: string;
+      body?: string;
+      after?: string;
+      user?: string;
+    }[] = [
+      { left: 'SET ROLE tenant' },
+      { left: 'SET ROLE tenant', user: 'app' },
+      { left: 'SET ROLE tenant', fresh: 'SET ROLE other', user: 'app' },
+      { left: 'SET SESSION AUTHORIZATION tenant' },
+      { left: 'RESET ROLE', fresh: 'SET ROLE other' },
+      { left: 'SET ROLE tenant', fresh: 'SET SESSION AUTHORIZATION other' },
+      { body: 'SET LOCAL ROLE tenant' },
+      { body: 'SET SESSION AUTHORIZATION tenant' },
+      { fresh: 'SET search_path = odd, pg_catalog, public; SET DateStyle = German' },
+      { fresh: 'SET default_transaction_read_only = on' },
+      { left: 'SET ROLE tenant', after: rename },
+      { user: 'newcomer', after: 'CREATE ROLE newcomer LOGIN SUPERUSER' },
+      { left: 'SET ROLE other', body: 'RESET ROLE; ALTER ROLE other RENAME TO another' },
+    ];
+    for (const [i, { left, fresh, body, after, user }] of states.entries()) {
+      const url = Object.assign(new URL(proxy.url), user && { username: user });
+      const pool = poolOf({ max: 1, connectionString: url.href });
+      if (left !== undefined) await pool.query(left);
+      if (fresh !== undefined) pool.on('connect', (client) => void client.query(fresh));
+      let attempts = 0;
+      proxy.cutAt('COMMIT', 'reply', async () => after && cluster.query(after));
+      await transaction(pool, async (tx) => {
+        await tx.query('INSERT INTO items VALUES ($1, $2)', [`${i} ${++attempts}`, i]);
+        if (body !== undefined) await tx.query(body);
+      });
+      expect([states[i], await count(`items WHERE n = ${i}`)]).toEqual([states[i], 1]);
+      const { rows } = await pool.query('SELECT current_user AS name');
+      expect(rows[0].name === 'other').toBe(fresh?.endsWith('other') === true);
+    }
+  });
+
+  it.for([
+    'REVOKE USAGE ON SCHEMA coord FROM PUBLIC',
+    'DROP ROLE tenant; CREATE ROLE tenant',
+    'DROP TABLE fenced; DROP EXTENSION coord; CREATE EXTENSION coord; GRANT USAGE ON SCHEMA coord TO PUBLIC',
+  ])('reports an unknown outcome after %s', async (change, test) => {
+    const { cluster, proxy, poolOf, count } = await setUp(test);
+    await cluster.query(`CREATE ROLE tenant; CREATE TABLE log (n int);
+      GRANT USAGE ON SCHEMA coord TO PUBLIC; GRANT ALL ON log TO PUBLIC`);
+    const pool = poolOf({ max: 1 });
+    await pool.query('SET ROLE tenant');
+    proxy.cutAt('COMMIT', 'reply', () => cluster.query(change));
+    const call = transaction(pool, (tx) => tx.query('INSERT INTO log VALUES (1)'));
+    await expect(call).rejects.toMatchObject({ code: '40003' });
+    expect(await count('log')).toBe(1);
+  });
+
+  it('does not commit twice for a dropped role whose name has been reused', async (test) => {
+    const { cluster, proxy, poolOf, count } = await setUp(test);
+    await cluster.query(`CREATE ROLE tenant; CREATE TABLE log (n int);
+      GRANT USAGE ON SCHEMA coord TO PUBLIC; GRANT ALL ON log TO PUBLIC`);
+    const pool = poolOf({ max: 1 });
+    await pool.query('SET ROLE tenant');
+    await cluster.query('DROP ROLE tenant; CREATE ROLE tenant');
+    proxy.cutAt('COMMIT', 'reply');
+    const call = transaction(pool, (tx) => tx.query('INSERT INTO log VALUES (1)'));
+    const code = await call.then(
+      () => 'committed',
+      (error: unknown) => (error as { code: string }).code,
+    );
+    expect(await count('log')).toBe(code === '40003' ? 1 : 0);
+  });
+
+  it('commits nothing if its body tries to end it, but allows savepoints', async (test) => {
+    const { poolOf, count } = await setUp(test);
+    const pool = poolOf({ max: 1 });
+    const run = (statement: unknown): Promise<void> =>
+      transaction(pool, async (tx) => {
+        await tx.query("INSERT INTO items VALUES ('a')");
+        await tx.query(statement as string).catch(() => undefined);
+        await tx.query("INSERT INTO items VALUES ('b')").catch(() => undefined);
+      });
+    for (const end of ['COMMIT', 'rollback and chain', 'SELECT 1; END; BEGIN', { text: 'ABORT' }])
+      await expect(run(end)).rejects.toMatchObject({ code: '2D000' });
+    expect(await count('items')).toBe(0);
+    await run("SAVEPOINT s; SELECT '; COMMIT'; ROLLBACK TO s");
+    expect(await count('items')).toBe(2);
+  });
+
+  it('lets its body set the isolation level, and stays named and fenced', async (test) => {
+    const { proxy, poolOf, count } = await setUp(test);
+    const { rows } = await withLock(poolOf(), 'job', (lock) =>
+      lock.transaction(async (tx) => {
+        const [, , shown] = await Promise.all([
+          tx.query('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ'),
+          tx.query('INSERT INTO fenced VALUES (1)'),
+          tx.query('SHOW transaction_isolation'),
+        ]);
+        proxy.cutAt('COMMIT', 'reply');
+        return shown;
+      }),
+    );
+    expect(rows).toEqual([{ transaction_isolation: 'repeatable read' }]);
+    expect(await count('fenced')).toBe(1);
+  });
+
+  it('keeps a timeout signal from being garbage collected', async (test) => {
+    const pool = (await setUp(test)).poolOf();
+    v8.setFlagsFromString('--expose-gc');
+    const collect = vm.runInNewContext('gc') as () => void;
+    const body = (tx: Queryable): Promise<unknown> => {
+      collect();
+      return tx.query('SELECT pg_sleep(10)');
+    };
+    const start = (): Promise<unknown> =>
+      transaction(pool, body, { signal: AbortSignal.timeout(500) });
+    await expect(start()).rejects.toMatchObject({ name: 'TimeoutError' });
+  });
+
+  it.concurrent('replaces a silent connection, but waits for a slow statement', async (test) => {
+    const { cluster, proxy, poolOf, count } = await setUp(test);
+    await cluster.query("INSERT INTO items VALUES ('a', 0)");
+    const attempts = { slow: 0, silent: 0 };
+    const slow = transaction(poolOf({ connectionString: cluster.url }), (tx) => {
+      attempts.slow++;
+      return tx.query('SELECT pg_sleep(11)');
+    });
+    await transaction(poolOf({ max: 1 }), async (tx) => {
+      await tx.query('SELECT pg_advisory_xact_lock(2)');
+      if (attempts.silent++ === 0) proxy.silence();
+      await tx.query('UPDATE items SET n = n + 1');
+    });
+    await slow;
+    expect([attempts, await count('items WHERE n = 1')]).toEqual([{ slow: 1, silent: 2 }, 1]);
+  });
+
+  it.concurrent('gives up a silent connection if the database is unreachable', async (test) => {
+    const { proxy, poolOf } = await setUp(test);
+    const stop = new AbortController();
+    const body = (tx: Queryable): Promise<unknown> => {
+      proxy.silence();
+      proxy.stopListening();
+      return tx.query('SELECT 1');
+    };
+    const call = transaction(poolOf(), body, {
+      signal: stop.signal,
+      onRetry: (e) => stop.abort(e),
+    });
+    await expect(call).rejects.toThrow('it is silent');
   });
 
   it('reports a swallowed error, and refuses statements after its end', async (test) => {

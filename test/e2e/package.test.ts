@@ -162,7 +162,9 @@ it('exports the same coordination client to import and require, without pg', () 
     import * as imported from 'quorate/coord';
     const required = createRequire(process.cwd() + '/')('quorate/coord');
     console.log(Object.keys(required).filter((name) => required[name] === imported[name]).sort().join());`);
-  expect(said).toBe('CoordError,campaign,lease,observeLeader,transaction,watch,withLock\n');
+  expect(said).toBe(
+    'CoordError,ReleaseError,campaign,lease,observeLeader,transaction,watch,withLock\n',
+  );
 });
 
 it('starts from the bytecode that its first use or its script has cached, for any heap size', () => {

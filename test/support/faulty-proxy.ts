@@ -8,6 +8,13 @@ interface Link {
   isSilent: boolean;
 }
 
+interface Cut {
+  readonly text: string;
+  readonly lost: 'request' | 'reply';
+  /** Runs after the server has sent the lost reply, and before the client notices. */
+  readonly onCut: (() => Promise<unknown>) | undefined;
+}
+
 export class FaultyProxy {
   /** The URL to which new connections are forwarded. */
   target: string;
@@ -15,7 +22,7 @@ export class FaultyProxy {
   isUnreachable = false;
   readonly #links = new Set<Link>();
   readonly #server = net.createServer((client) => this.#accept(client));
-  #cut: { readonly text: string; readonly lost: 'request' | 'reply' } | undefined;
+  #cut: Cut | undefined;
 
   static async start(target: string): Promise<FaultyProxy> {
     const proxy = new FaultyProxy(target);
@@ -39,8 +46,13 @@ export class FaultyProxy {
   }
 
   /** Closes the connection that next sends `text`, before the server gets the request or the client the reply. */
-  cutAt(text: string, lost: 'request' | 'reply'): void {
-    this.#cut = { text, lost };
+  cutAt(text: string, lost: 'request' | 'reply', onCut?: () => Promise<unknown>): void {
+    this.#cut = { text, lost, onCut };
+  }
+
+  /** New connections are refused from now on. */
+  stopListening(): void {
+    this.#server.close();
   }
 
   close(): void {
@@ -55,16 +67,17 @@ export class FaultyProxy {
     const server = net.connect(Number(new URL(this.target).port), '127.0.0.1');
     const link = { client, server, isSilent: this.isUnreachable };
     let losesReply = false;
+    let onCut: Cut['onCut'];
     this.#links.add(link);
     client.on('data', (bytes) => {
       const lost = this.#cut && bytes.includes(this.#cut.text) ? this.#cut.lost : undefined;
-      if (lost !== undefined) this.#cut = undefined;
+      if (lost !== undefined) [onCut, this.#cut] = [this.#cut?.onCut, undefined];
       losesReply ||= lost === 'reply';
       if (lost === 'request') client.destroy();
       else if (!link.isSilent) server.write(bytes);
     });
     server.on('data', (bytes) => {
-      if (losesReply) client.destroy();
+      if (losesReply) void Promise.resolve(onCut?.()).finally(() => client.destroy());
       else if (!link.isSilent) client.write(bytes);
     });
     server.on('close', () => client.end());

@@ -53,6 +53,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   readOnly('server_encoding', 'UTF8', true),
   readOnly('integer_datetimes', 'on', true),
   readOnly('is_superuser', 'on', true),
+  readOnly('role_oid', '10'),
   readOnly('in_hot_standby', 'off', true),
   { ...text('application_name', '', true), parse: asciiOnly },
   { name: 'client_encoding', defaultValue: 'UTF8', isReported: true, parse: parseEncoding },

@@ -48,6 +48,7 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   role: 'Role whose privileges the session uses, as set by SET ROLE.',
   row_security:
     'Whether queries apply row security policies. If off, a query to which a policy would apply fails.',
+  role_oid: 'OID of the current role. Unlike its name, it never comes to mean another role.',
   search_path: 'Schemas in which unqualified names are looked up, in order.',
   server_encoding: 'Character encoding of stored text. It is always UTF8.',
   server_version: 'PostgreSQL version that the server is compatible with, and the Quorate version.',

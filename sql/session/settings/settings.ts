@@ -162,6 +162,7 @@ export class Settings {
   get(name: string): string | undefined {
     const key = name.toLowerCase();
     if (key === 'is_superuser') return this.config.user.isSuperuser ? 'on' : 'off';
+    if (key === 'role_oid') return String(this.config.user.oid);
     const own = this.#current.get(key) ?? this.#defaults.get(key) ?? this.#serverValues.get(key);
     if (own !== undefined) return own;
     if (BLOCK_SETTINGS.includes(key)) return this.get(`default_${key}`);
