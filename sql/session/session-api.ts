@@ -51,6 +51,8 @@ export interface ResultSink {
   /** Reports that the query string was empty. */
   empty(): void;
   notice(notice: Notice): void;
+  /** Sends what is buffered now, so that a notice does not wait for the end of a long statement. */
+  flush?(): void;
   /** Sends ParameterStatus for a reported setting that has changed. */
   parameter(name: string, value: string): void;
   /** Marks the start of the results of a retry unit, which is a transaction block or an autocommit statement. */

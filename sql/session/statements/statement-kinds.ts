@@ -94,6 +94,7 @@ import {
   savepoint,
 } from './transaction-statements.ts';
 import { describeRestore, runRestore } from './restore-statement.ts';
+import { withRetryNotices } from './retry-notices.ts';
 import {
   STATUS_COLUMNS,
   TABLE_RANGE_COLUMNS,
@@ -411,7 +412,8 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'drop database': define({ ...DATABASE, inRoutine: 'top level' }),
   restore: define({
     inRoutine: 'top level',
-    run: ({ ctx }, statement, job, mode) => runRestore(ctx, job, statement, mode, SCRIPTS),
+    run: ({ ctx }, statement, job, mode) =>
+      withRetryNotices(ctx, statement, mode.sink, runRestore(ctx, job, statement, mode, SCRIPTS)),
     describe: (_runner, _statement, prepared) => wait(describeRestore(prepared)),
   }),
   'create schema': ddl((editor, statement) => createSchemaWith(editor, statement, applyElement)),
@@ -457,7 +459,8 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   // Backups
   backup: define({
     inRoutine: 'top level',
-    run: ({ ctx }, statement, job, mode) => backUp(ctx, statement, job, mode),
+    run: ({ ctx }, statement, job, mode) =>
+      withRetryNotices(ctx, statement, mode.sink, backUp(ctx, statement, job, mode)),
     describe: () => returning(BACKUP_COLUMNS),
   }),
   'cancel backup': define({
@@ -466,7 +469,8 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   }),
   'show backups': define({
     inRoutine: 'top level',
-    run: ({ ctx }, statement, _job, { sink }) => showBackups(ctx, statement, sink),
+    run: ({ ctx }, statement, _job, { sink }) =>
+      withRetryNotices(ctx, statement, sink, showBackups(ctx, statement, sink)),
     describe: () => returning(INTERVAL_COLUMNS),
   }),
   'show backup jobs': define({
@@ -476,13 +480,15 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   }),
   'show backup tables': define({
     inRoutine: 'top level',
-    run: ({ ctx }, statement, job, { sink }) => showBackupTables(ctx, statement, job, sink),
+    run: ({ ctx }, statement, job, { sink }) =>
+      withRetryNotices(ctx, statement, sink, showBackupTables(ctx, statement, job, sink)),
     describe: (_runner, _statement, prepared) =>
       wait({ ...describeRestore(prepared), columns: BACKUP_TABLE_COLUMNS }),
   }),
   'verify backup': define({
     inRoutine: 'top level',
-    run: ({ ctx }, statement, _job, { sink }) => verifyBackup(ctx, statement, sink),
+    run: ({ ctx }, statement, _job, { sink }) =>
+      withRetryNotices(ctx, statement, sink, verifyBackup(ctx, statement, sink)),
     describe: () => returning(VERIFY_COLUMNS),
   }),
 

@@ -28,12 +28,20 @@ export interface BackupHost {
 /** Concurrent calls of a store share one signal. Node.js suspects a leak from ten listeners on. */
 const SIGNAL_LISTENERS_MAX = 100;
 
-/** Throws `bad_location` or `not_configured`. */
-export function archiveAt(host: BackupHost, location: string, signal: AbortSignal): Archive {
+/**
+ * Throws `bad_location` or `not_configured`. The store waits out an outage while `isPatient` returns true. After an
+ * abort it no longer does, not even in uninterruptible steps.
+ */
+export function archiveAt(
+  host: BackupHost,
+  location: string,
+  signal: AbortSignal,
+  isPatient = (): boolean => true,
+): Archive {
   const { env, ports, scratch, sizes = BACKUP_SIZES } = host;
   setMaxListeners(SIGNAL_LISTENERS_MAX, signal);
   return {
-    store: ports.open(location),
+    store: ports.open(location, () => !signal.aborted && isPatient()),
     ports,
     scratch,
     sizes,

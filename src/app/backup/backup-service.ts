@@ -9,7 +9,7 @@ import type { RestorePoint } from '../../../storage/backup/restore-point.ts';
 import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
 import { Snapshot } from '../../../storage/backup/snapshot.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
-import { parseBackupLocation } from '../../base/kv/backup-location.ts';
+import { isSameLocation, parseBackupLocation } from '../../base/kv/backup-location.ts';
 import type {
   BackupJobStatus,
   BackupListing,
@@ -54,6 +54,16 @@ export class BackupService implements Backups {
     this.#requests = new JobRequests(host, this.#rows, this.#scheduler);
     this.#checks = new JobChecks(host, this.#rows, () => this.#scheduler.announce());
     this.monitor = new JobMonitor(host, this.#scheduler, this.#checks);
+    host.ports.retries?.listen((location, error) =>
+      host.env.log.warn({ location, error }, 'backup: waiting for the store'),
+    );
+  }
+
+  onRetry(location: string, listener: (reason: string) => void): () => void {
+    const stop = this.#host.ports.retries?.listen((failing, reason) => {
+      if (isSameLocation(location, failing)) listener(reason);
+    });
+    return () => stop?.();
   }
 
   /** Looks for jobs to resume. Call it once the node can read. */

@@ -87,7 +87,7 @@ class ChainWriter {
     this.#chain = chain;
     this.#end = chain.end;
     this.#lastFull = chain.lastFull;
-    this.#archive = archiveAt(run.host, run.job.location, this.#abort.signal);
+    this.#archive = archiveAt(run.host, run.job.location, this.#abort.signal, run.isPatient);
   }
 
   async write(): Promise<never> {

@@ -136,7 +136,8 @@ export class JobChecks {
   }
 
   async #check(job: Job, schedule: CheckSchedule, signal: AbortSignal): Promise<void> {
-    const archive = archiveAt(this.#host, job.location, signal);
+    // Waiting for this store would delay the checks of other locations.
+    const archive = archiveAt(this.#host, job.location, signal, () => false);
     const check = await schedule.run(archive, must(newestPointOf(job)));
     if (check.damage !== undefined)
       await this.#update(job, signal, (row) => withDamage(row, check));

@@ -107,7 +107,7 @@ export class JobRun {
     this.#job = claimed.job;
     this.#key = claimed.key;
     this.#onChange = onChange;
-    this.archive = archiveAt(host, claimed.job.location, this.#abort.signal);
+    this.archive = archiveAt(host, claimed.job.location, this.#abort.signal, this.isPatient);
     this.wakeup = new Wakeup(host.env);
   }
 
@@ -123,6 +123,10 @@ export class JobRun {
   get isTakingFull(): boolean {
     return this.#heldTs !== undefined;
   }
+
+  /** An established continuous job loses nothing by failing a segment, and can then move to a node that does better. */
+  readonly isPatient = (): boolean =>
+    this.#job.kind !== 'continuous' || this.#job.pending !== undefined || this.isTakingFull;
 
   abort(): void {
     this.#abort.abort(new KvError('cancelled', 'the backup job has ended or moved'));

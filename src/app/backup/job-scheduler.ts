@@ -130,7 +130,11 @@ export class JobScheduler {
       const error = segments?.isStalled === true ? STALLED : undefined;
       return { role: 'runner', location, nodeId, resolved: segments?.resolved, ...progress, error };
     });
-    return [...runs, ...unable, ...this.restores];
+    const { retries } = this.#host.ports;
+    return [...runs, ...unable, ...this.restores].map((each) => ({
+      ...each,
+      error: each.error ?? retries?.reasonAt(each.location),
+    }));
   }
 
   #onChanged(): void {
@@ -227,7 +231,7 @@ export class JobScheduler {
     if (this.#claiming.has(location) || isBackingOff) return;
     this.#claiming.add(location);
     try {
-      const archive = archiveAt(this.#host, location, signal);
+      const archive = archiveAt(this.#host, location, signal, () => seen.heartbeat === 0);
       const key = await checkAccess(archive, seen);
       await checkChainKey(archive, seen);
       const runner = { nodeId: kv.nodeId, token: randomName(archive) };

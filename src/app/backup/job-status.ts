@@ -11,8 +11,10 @@ export function jobStatuses(
   const restores = activity
     .filter(({ role }) => role === 'restore')
     .map((each): BackupJobStatus => {
-      const state = { kind: 'restore', state: 'running', restorableTo: undefined } as const;
-      return { location: each.location, ...state, ...progressOf(each), error: undefined };
+      const error = each.error ?? undefined;
+      const state = error === undefined ? 'running' : 'retrying';
+      const fixed = { location: each.location, kind: 'restore', restorableTo: undefined } as const;
+      return { ...fixed, state, ...progressOf(each), error };
     });
   const ofJobs = jobs.map((job) =>
     statusOf(

@@ -48,6 +48,11 @@ export interface BackupSettings {
   readonly backupS3Endpoint?: string | undefined;
   readonly backupS3Region?: string | undefined;
   readonly backupS3Credentials?: string | undefined;
+  /** With `aws`, the AWS SDK finds the credentials, and their file is not used. */
+  readonly backupS3CredentialSource?: 'file' | 'aws' | undefined;
+  readonly backupS3Addressing?: 'path' | 'virtual' | undefined;
+  /** An origin, or `env`. */
+  readonly backupS3Proxy?: string | undefined;
   readonly backupS3Ca?: string | undefined;
   readonly backupKeys?: readonly { readonly name: string; readonly file: string }[] | undefined;
 }

@@ -145,6 +145,10 @@ export class WireSink implements ResultSink {
     this.#out.report('N', notice);
   }
 
+  flush(): void {
+    this.#ports.flush();
+  }
+
   parameter(name: string, value: string): void {
     this.#out.parameterChanged(name, value);
     if (name === 'client_encoding') this.#ports.useEncoding(value);

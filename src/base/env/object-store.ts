@@ -10,7 +10,7 @@ export interface StoredObject {
 
 /**
  * Immutable objects below one location. A name is a relative path whose parts consist of letters, digits, `.`, `_` and
- * `-`. Every call ends within a bounded time, after a few retries of its own. A write that fails may still take effect.
+ * `-`. Every call ends within a bounded time, after retries of its own. A write that fails may still take effect.
  */
 export interface ObjectStore {
   /** The location in canonical form, so that two spellings of one place compare equal. */
@@ -20,7 +20,9 @@ export interface ObjectStore {
    * may be the effect of an earlier try of this very call.
    */
   create(name: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<boolean>;
-  /** Returns the object or a part of it, which is shorter if the object ends earlier. Undefined if it does not exist. */
+  /**
+   * Returns the object or a part of it, which is shorter if the object ends earlier. Undefined if it does not exist.
+   */
   read(
     name: string,
     part: { readonly offset: number; readonly length: number },
@@ -35,9 +37,24 @@ export interface ObjectStore {
   remove(name: string, signal: AbortSignal): Promise<void>;
 }
 
+export type RetryListener = (location: string, reason: string) => void;
+
+/** The calls of a node's stores that are waiting for a failing server. Locations are in canonical form. */
+export interface StoreRetries {
+  /** Returns the last error of such a call at the location. */
+  reasonAt(location: string): string | undefined;
+  /** Calls the listener when a location begins to fail, and now and then while it does. The result removes it. */
+  listen(listener: RetryListener): () => void;
+}
+
 export interface BackupPorts {
-  /** Returns the store at a location from a statement, without any I/O. Throws `bad_location` or `not_configured`. */
-  open(location: string): ObjectStore;
+  /**
+   * Returns the store at a location from a statement, without any I/O. Throws `bad_location` or `not_configured`. While
+   * `isPatient` returns true, the store may retry a call for minutes. By default it gives up after a few attempts.
+   */
+  open(location: string, isPatient?: () => boolean): ObjectStore;
+  /** Absent if the stores never wait. */
+  readonly retries?: StoreRetries;
   /** Returns the 32 bytes of a key from the node's configuration. Rejects with `wrong_key`. */
   key(name: string): Promise<Uint8Array>;
   /** Raw DEFLATE. The real ports compress in the thread pool, and the simulator's compress inline. */

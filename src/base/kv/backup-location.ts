@@ -61,6 +61,15 @@ export function parseBackupLocation(text: string): BackupLocation {
     : { kind: 's3', canonical: `s3://${[bucket, ...parts].join('/')}`, bucket, path };
 }
 
+/** Returns false for an invalid text. */
+export function isSameLocation(text: string, canonical: string): boolean {
+  try {
+    return parseBackupLocation(text).canonical === canonical;
+  } catch {
+    return false;
+  }
+}
+
 /** Quotes the text only if it cannot contain a password or a control character. */
 function invalid(text: string, why: string, hint: string): BackupError {
   const quoted = /^(\w+:(?=\/)|file:)?[\w./\\%~ -]*$/i.test(text) ? ` "${text}"` : '';

@@ -172,6 +172,8 @@ export interface Backups {
   cancel(location: string, signal: AbortSignal): Promise<boolean>;
   list(location: string, signal: AbortSignal): Promise<BackupListing>;
   verify(location: string, options: VerifyOptions): Promise<VerifyResult>;
+  /** Tells the listener when this node waits for the location's failing store. The result removes the listener. */
+  onRetry?(location: string, listener: (reason: string) => void): () => void;
   /** Lists the backup jobs and the running restores of the whole cluster. */
   jobs(signal: AbortSignal): Promise<readonly BackupJobStatus[]>;
   /** Checks the location, the key, the format and that no segment up to the time is missing. */

@@ -32,6 +32,26 @@ export const BACKUP_STORE_FLAGS = {
       'AWS credentials file. It is reread for each request.',
     shownDefault: 'off',
   },
+  'backup-s3-credential-source': {
+    value: 'file|aws',
+    description:
+      'Where S3 credentials come from. With `aws`, the node looks in its environment and the shared AWS files, and then ' +
+      "asks for its web identity's, container's or instance's role, which may contact a metadata service.",
+    shownDefault: 'file',
+  },
+  'backup-s3-addressing': {
+    value: 'path|virtual',
+    description:
+      "Whether the bucket is named in the URL's path, or in front of the endpoint's host name.",
+    shownDefault: 'path',
+  },
+  'backup-s3-proxy': {
+    value: 'url|env|off',
+    description:
+      'HTTP or HTTPS proxy for S3 requests. `env` uses `HTTPS_PROXY` or `HTTP_PROXY`, which may contain a password. ' +
+      'Hosts in `NO_PROXY` are reached directly.',
+    shownDefault: 'off',
+  },
   'backup-s3-ca': {
     value: 'file|off',
     description: 'PEM file with the certificate authorities to trust for the S3 endpoint.',
@@ -61,20 +81,47 @@ export function backupSettingsOf(values: BackupStoreValues): BackupSettings {
     if (text === '') throw new ConfigError(`--${flag} must not be empty`);
     return { [name]: text === 'off' ? undefined : parse(text) };
   };
+  const choice = (
+    name: keyof BackupSettings,
+    flag: 'backup-s3-credential-source' | 'backup-s3-addressing',
+  ): BackupSettings => {
+    const text = values[flag];
+    if (text === undefined) return {};
+    const choices = BACKUP_STORE_FLAGS[flag].value.split('|');
+    if (choices.includes(text)) return { [name]: text };
+    throw new ConfigError(`--${flag} takes ${choices.join(' or ')}`);
+  };
   const keys = values['backup-key'];
   return {
     ...setting('backupDir', 'backup-dir'),
     ...setting('backupS3Endpoint', 'backup-s3-endpoint', endpointOf),
     ...setting('backupS3Region', 'backup-s3-region', regionOf),
     ...setting('backupS3Credentials', 'backup-s3-credentials'),
+    ...choice('backupS3CredentialSource', 'backup-s3-credential-source'),
+    ...choice('backupS3Addressing', 'backup-s3-addressing'),
+    ...setting('backupS3Proxy', 'backup-s3-proxy', proxyOf),
     ...setting('backupS3Ca', 'backup-s3-ca'),
     ...(keys === undefined ? {} : { backupKeys: keysOf(keys) }),
   };
 }
 
-function endpointOf(text: string): string {
+/** Returns undefined unless the text is an HTTP or HTTPS origin and nothing else. */
+function originOf(text: string): string | undefined {
   const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
-  if (url !== undefined && url.href === `${url.origin}/`) return url.origin;
+  return url !== undefined && url.href === `${url.origin}/` ? url.origin : undefined;
+}
+
+function proxyOf(text: string): string {
+  const proxy = text === 'env' ? text : originOf(text);
+  if (proxy !== undefined) return proxy;
+  throw new ConfigError(
+    '--backup-s3-proxy takes http://HOST[:PORT], https://HOST[:PORT] or env; give a proxy with a password in HTTPS_PROXY or HTTP_PROXY, and use env',
+  );
+}
+
+function endpointOf(text: string): string {
+  const origin = originOf(text);
+  if (origin !== undefined) return origin;
   throw new ConfigError(
     '--backup-s3-endpoint takes http://HOST[:PORT] or https://HOST[:PORT], without credentials, a bucket or a query',
   );

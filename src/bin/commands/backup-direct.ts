@@ -69,8 +69,11 @@ async function withArchive(
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-verify-'));
   try {
     const ports = new NodeBackupPorts(settings, dir);
+    ports.retries.listen((_, reason) =>
+      report({ severity: 'WARNING', message: `${reason}; retrying` }),
+    );
     return await work({
-      store: ports.open(location),
+      store: ports.open(location, () => true),
       ports,
       scratch: new NodeScratchFiles(path.join(dir, 'scratch')),
       sizes: BACKUP_SIZES,

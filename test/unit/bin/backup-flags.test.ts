@@ -20,13 +20,17 @@ const KEY = Buffer.alloc(32, '\n\xfb\xff ', 'latin1');
 
 it('reach the nodes of a supervisor from a configuration file', () => {
   const text = `backup-dir = b\nbackup-s3-endpoint = HTTP://Host:9000/\nbackup-s3-region = eu-1
-    backup-s3-credentials = /c\nbackup-s3-ca = /ca\nbackup-key = k1=/a=1\nbackup-key = k2=/b`;
+    backup-s3-credentials = /c\nbackup-s3-ca = /ca\nbackup-key = k1=/a=1\nbackup-key = k2=/b
+    backup-s3-credential-source = file\nbackup-s3-addressing = virtual\nbackup-s3-proxy = http://proxy:3128/`;
   const passedOn = argumentsOf(SETTING_FLAGS, valuesOf(parseConfigFile(text, 'f').args));
   expect(settingsOf(valuesOf(passedOn))).toEqual({
     backupDir: path.resolve('b'),
     backupS3Endpoint: 'http://host:9000',
     backupS3Region: 'eu-1',
     backupS3Credentials: '/c',
+    backupS3CredentialSource: 'file',
+    backupS3Addressing: 'virtual',
+    backupS3Proxy: 'http://proxy:3128',
     backupS3Ca: '/ca',
     backupKeys: [
       { name: 'k1', file: '/a=1' },
@@ -48,6 +52,9 @@ it.each([
   '--backup-s3-endpoint=https://host/?key=hunter2',
   '--backup-s3-endpoint=https://host/bucket',
   '--backup-s3-region=a/b',
+  '--backup-s3-proxy=http://me:hunter2@host',
+  '--backup-s3-addressing=host',
+  '--backup-s3-credential-source=hunter2',
   '--backup-key=hunter2',
   '--backup-key=k=a --backup-key=k=b',
 ])('refuse %s without quoting a secret', (line) => {
@@ -72,6 +79,18 @@ it('check a file when it is first named, but not at a restart', async () => {
   );
   await checkBackupSettings(settings, settings);
   await expect(checkBackupSettings({ backupS3Credentials: dir })).rejects.toThrow('regular file');
+});
+
+it('refuse settings that contradict each other, also saved ones', async () => {
+  const virtual = checkBackupSettings(
+    { backupS3Addressing: 'virtual' },
+    { backupS3Endpoint: 'http://127.0.0.1:9000' },
+  );
+  await expect(virtual).rejects.toThrow('needs a host name');
+  const backupS3Credentials = path.join(dir, 'keys');
+  fs.writeFileSync(backupS3Credentials, 'aws_access_key_id=id\naws_secret_access_key=s');
+  const ignored = checkBackupSettings({ backupS3Credentials }, { backupS3CredentialSource: 'aws' });
+  await expect(ignored).rejects.toThrow('the source is aws');
 });
 
 it('read credentials from the default profile, or from the only one', () => {

@@ -1,10 +1,11 @@
 /**
- * Sends one HTTP request and reads a bounded part of its response. It never follows a redirect or uses a proxy. The
+ * Sends one HTTP request and reads a bounded part of its response. It never follows a redirect. The
  * timeouts measure progress, so a large object on a slow link succeeds while a stalled server is noticed soon.
  */
-import http from 'node:http';
-import https from 'node:https';
+import type http from 'node:http';
 import { groupsOf, sizeOfParts } from './byte-pieces.ts';
+import type { HttpRoute } from './http-routes.ts';
+import { startRequest } from './http-routes.ts';
 
 const PIECE_BYTES = 64 << 10;
 /** An exchange that is slower than this on average fails, after a grace of four idle timeouts. */
@@ -17,12 +18,14 @@ export interface HttpRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: readonly Uint8Array[];
-  readonly agent: http.Agent;
+  readonly route: HttpRoute;
   /** Certificates to trust instead of the usual authorities. */
   readonly ca: string | undefined;
   readonly idleMs: number;
   /** Selects the part of the response's body to return. The rest is not downloaded. */
   readonly partOf: (status: number) => { readonly offset: number; readonly length: number };
+  /** Gets what has arrived of a response that fails in its body. */
+  readonly onInterrupted?: ((partial: HttpResponse) => void) | undefined;
 }
 
 export interface HttpResponse {
@@ -34,15 +37,15 @@ export interface HttpResponse {
 export class HttpTimeout extends Error {}
 
 export function exchange(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
-  const { method, url, headers, body, agent, ca, idleMs } = request;
+  const { method, url, headers, body, route, ca, idleMs } = request;
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const options = { method, headers, agent, ca, rejectUnauthorized: true };
-    const outgoing = (url.protocol === 'https:' ? https : http).request(url, options);
+    const outgoing = startRequest(url, route, { method, headers, ca });
     const startMs = performance.now();
     let timer: NodeJS.Timeout | undefined;
     let movedBytes = 0;
     let isSettled = false;
+    let received: (() => HttpResponse) | undefined;
 
     const settle = (isReusable: boolean): void => {
       isSettled = true;
@@ -51,7 +54,9 @@ export function exchange(request: HttpRequest, signal: AbortSignal): Promise<Htt
       if (!isReusable) outgoing.destroy();
     };
     const fail = (error: Error): void => {
-      if (!isSettled) settle(false);
+      if (isSettled) return;
+      settle(false);
+      if (received !== undefined) request.onInterrupted?.(received());
       reject(error);
     };
     const onAbort = (): void => fail(signal.reason as Error);
@@ -97,11 +102,15 @@ export function exchange(request: HttpRequest, signal: AbortSignal): Promise<Htt
       const chunks: Buffer[] = [];
       let seenBytes = 0;
       let keptBytes = 0;
+      const response = (): HttpResponse => {
+        const content = whole?.subarray(0, keptBytes) ?? Buffer.concat(chunks);
+        return { status, headers: incoming.headers, body: content };
+      };
+      received = response;
       const finish = (isReusable: boolean): void => {
         if (isSettled) return;
         settle(isReusable);
-        const content = whole?.subarray(0, keptBytes) ?? Buffer.concat(chunks);
-        resolve({ status, headers: incoming.headers, body: content });
+        resolve(response());
       };
       onProgress(0);
       incoming.on('error', fail);

@@ -7,11 +7,15 @@ import type { BackupErrorCode } from '../../../base/kv/backups.ts';
 import { BackupError } from '../../../base/kv/backups.ts';
 import type { BackupSettings } from '../../node/config.ts';
 import { DEFAULT_S3_REGION } from '../../node/config.ts';
+import { AwsCredentials } from './aws-credentials.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import { DirectoryStore } from './directory-store.ts';
 import { FileQueue } from './file-queue.ts';
-import type { S3Timeouts } from './s3-client.ts';
-import { S3Client } from './s3-client.ts';
+import { HttpRoutes } from './http-routes.ts';
+import { RetryBoard } from './retry-board.ts';
+import type { CredentialSource, S3Timeouts } from './s3-client.ts';
+import { S3Client, TIMEOUTS } from './s3-client.ts';
+import { S3Retries } from './s3-retries.ts';
 import { S3Store } from './s3-store.ts';
 import { parseCertificates, parseCredentials, parseKey, readSecretFile } from './secret-files.ts';
 import { Slots } from '../../../base/slots.ts';
@@ -22,9 +26,10 @@ const COMPRESSION_THREADS = 2;
 const CHUNK_BYTES_MAX = 4 << 20;
 
 export class NodeBackupPorts implements BackupPorts {
+  readonly retries = new RetryBoard();
   readonly #settings: BackupSettings;
   readonly #dataDir: string;
-  readonly #timeouts: S3Timeouts | undefined;
+  readonly #timeouts: S3Timeouts;
   readonly #directoryQueue: FileQueue;
   /** A stalled backup directory must not block the keys and credentials for S3. */
   readonly #secretsQueue = new FileQueue();
@@ -32,41 +37,61 @@ export class NodeBackupPorts implements BackupPorts {
   #s3: S3Client | undefined;
 
   /** `timeouts` replaces the usual ones, for the directory as well. */
-  constructor(settings: BackupSettings, dataDir: string, timeouts?: S3Timeouts) {
+  constructor(settings: BackupSettings, dataDir: string, timeouts?: Partial<S3Timeouts>) {
     this.#settings = settings;
     this.#dataDir = dataDir;
-    this.#timeouts = timeouts;
+    this.#timeouts = { ...TIMEOUTS, ...timeouts };
     this.#directoryQueue = new FileQueue(timeouts?.idleMs);
   }
 
-  open(text: string): ObjectStore {
+  open(text: string, isPatient: () => boolean = () => false): ObjectStore {
     const location = parseBackupLocation(text);
-    const required = (value: string | undefined, flag: string): string => {
+    const required = (value: string | undefined, flag: string, hintEnd = ''): string => {
       if (value !== undefined) return value;
       throw new BackupError(
         'not_configured',
         `cannot use "${location.canonical}": the node was started without ${flag}`,
-        `Start every node with ${flag}.`,
+        `Start every node with ${flag}${hintEnd}.`,
       );
     };
-    const { backupDir, backupS3Endpoint, backupS3Region, backupS3Credentials } = this.#settings;
+    const { backupDir, backupS3Endpoint, backupS3Credentials } = this.#settings;
     if (location.kind === 'file') {
       const directory = new BackupDirectory(required(backupDir, '--backup-dir'), this.#dataDir);
       return new DirectoryStore(location, directory, this.#directoryQueue);
     }
     const endpoint = required(backupS3Endpoint, '--backup-s3-endpoint');
-    const credentials = required(backupS3Credentials, '--backup-s3-credentials');
-    const { backupS3Ca: ca } = this.#settings;
-    this.#s3 ??= new S3Client({
+    const usesAws = this.#settings.backupS3CredentialSource === 'aws';
+    const other =
+      ', or with --backup-s3-credential-source aws to use its environment, AWS profile or role';
+    const file = usesAws
+      ? undefined
+      : required(backupS3Credentials, '--backup-s3-credentials', other);
+    const client = (this.#s3 ??= this.#newS3Client(endpoint, file));
+    return new S3Store(
+      location,
+      client,
+      new S3Retries(location.canonical, client, this.retries, isPatient),
+    );
+  }
+
+  /** Without a file, the credentials come from the AWS SDK. */
+  #newS3Client(endpoint: string, file: string | undefined): S3Client {
+    const { backupS3Region: region = DEFAULT_S3_REGION, backupS3Ca: ca } = this.#settings;
+    const routes = new HttpRoutes(this.#settings.backupS3Proxy);
+    const timeouts = this.#timeouts;
+    const credentials: CredentialSource =
+      file === undefined
+        ? new AwsCredentials(routes, timeouts.idleMs)
+        : { get: () => this.#read('--backup-s3-credentials', file, parseCredentials) };
+    return new S3Client({
       endpoint,
-      region: backupS3Region ?? DEFAULT_S3_REGION,
-      timeouts: this.#timeouts,
-      secrets: async () => ({
-        credentials: await this.#read('--backup-s3-credentials', credentials, parseCredentials),
-        ca: ca === undefined ? ca : await this.#read('--backup-s3-ca', ca, parseCertificates),
-      }),
+      region,
+      isVirtualHosted: this.#settings.backupS3Addressing === 'virtual',
+      routes,
+      credentials,
+      ca: async () => (ca === undefined ? ca : this.#read('--backup-s3-ca', ca, parseCertificates)),
+      timeouts,
     });
-    return new S3Store(location, this.#s3);
   }
 
   async key(name: string): Promise<Uint8Array> {

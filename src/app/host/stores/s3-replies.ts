@@ -9,26 +9,35 @@ import type { S3Credentials } from './secret-files.ts';
 
 const SLICE_CHARS = 32 << 10;
 const DEPTH_MAX = 16;
+const MESSAGE_CHARS_MAX = 500;
 
 /** A failed attempt. The message is the reason alone, without the location. */
 export class S3Failure extends Error {
   readonly code: BackupErrorCode;
   readonly hint: string;
-  readonly isTransient: boolean;
+  readonly retry: 'never' | 'briefly' | 'patiently';
 
-  constructor(code: BackupErrorCode, reason: string, hint: string, isTransient = false) {
+  constructor(
+    code: BackupErrorCode,
+    reason: string,
+    hint: string,
+    retry: S3Failure['retry'] = 'never',
+  ) {
     super(reason);
     this.code = code;
     this.hint = hint;
-    this.isTransient = isTransient;
+    this.retry = retry;
   }
 }
 
 export const ENDPOINT_HINT =
   'Check that --backup-s3-endpoint names the S3 API of a server that is running.';
 
+export const PROXY_HINT =
+  'Check the proxy of --backup-s3-proxy, and that it lets the node reach the endpoint.';
+
 export function invalidReply(what: string): S3Failure {
-  return new S3Failure('store_unavailable', `the server sent ${what}`, ENDPOINT_HINT, true);
+  return new S3Failure('store_unavailable', `the server sent ${what}`, ENDPOINT_HINT, 'briefly');
 }
 
 /** Reports each element when it closes, with a path such as `Error/Code`. Returns false if the XML is malformed. */
@@ -110,6 +119,13 @@ export interface S3ErrorFields {
   readonly region: string | undefined;
 }
 
+export function printableReason(text: string): string {
+  return text
+    .replace(/[^ -~]+/g, ' ')
+    .trim()
+    .slice(0, MESSAGE_CHARS_MAX);
+}
+
 /** The fields are safe to show: a server may quote the request, so the credentials are removed from them. */
 export async function parseError(
   { body, headers }: HttpResponse,
@@ -119,11 +135,12 @@ export async function parseError(
   await readXml(body, (path, text) => fields.set(path, text));
   const { sessionToken, secretAccessKey, accessKeyId } = credentials;
   const clean = (text = ''): string =>
-    [sessionToken ?? secretAccessKey, secretAccessKey, accessKeyId]
-      .reduce((rest, secret) => rest.replaceAll(secret, '***'), text)
-      .replace(/[^ -~]+/g, ' ')
-      .trim()
-      .slice(0, 200);
+    printableReason(
+      [sessionToken ?? secretAccessKey, secretAccessKey, accessKeyId].reduce(
+        (rest, secret) => rest.replaceAll(secret, '***'),
+        text,
+      ),
+    );
   const region = fields.get('Error/Region') ?? String(headers['x-amz-bucket-region'] ?? '');
   return {
     code: /^[A-Za-z][\w.]{0,63}$/.exec(fields.get('Error/Code') ?? '')?.[0] ?? '',
@@ -135,13 +152,31 @@ export async function parseError(
 const WRONG_CREDENTIALS =
   /^(InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken(Id)?|TokenRefreshRequired)$/;
 const WRONG_REGION = /^(AuthorizationHeaderMalformed|InvalidRegion)$/;
+const WRONG_ADDRESSING = /SecondLevelDomain|PathStyle|virtual.host|third.level.domain/i;
 const FULL = /StorageFull|Quota.*Exceeded|InsufficientStorage|cap_?exceeded/i;
 const TRANSIENT = /^(RequestTimeout|IncompleteBody|BadDigest|XAmzContentSHA256Mismatch|SlowDown)$/;
 
-export function failureOf(status: number, { code, message, region }: S3ErrorFields): S3Failure {
-  const label = code === '' ? `HTTP ${status}` : code;
+export function rejectsCredentials(error: S3ErrorFields | undefined): boolean {
+  return error !== undefined && WRONG_CREDENTIALS.test(error.code);
+}
+
+export function checkSuccess(reply: {
+  readonly status: number;
+  readonly error: S3ErrorFields | undefined;
+}): void {
+  if (reply.error !== undefined) throw failureOf(reply.status, reply.error);
+}
+
+function failureOf(status: number, { code, message, region }: S3ErrorFields): S3Failure {
+  const label = `${code === '' ? `HTTP ${status}` : code}${message === '' ? '' : `: ${message}`}`;
   const failure = (kind: BackupErrorCode, reason: string, hint: string): S3Failure =>
     new S3Failure(kind, `${reason} (${label})`, hint);
+  if (status < 500 && WRONG_ADDRESSING.test(label)) {
+    const hint = 'Start every node with --backup-s3-addressing virtual.';
+    return failure('not_configured', 'the server requires virtual-host addressing', hint);
+  }
+  if (status === 407)
+    return failure('store_denied', 'the proxy requires a valid login', PROXY_HINT);
   if (code === 'NoSuchBucket') {
     const hint = 'Create the bucket first, or correct its name.';
     return failure('bad_location', 'the bucket does not exist', hint);
@@ -152,7 +187,7 @@ export function failureOf(status: number, { code, message, region }: S3ErrorFiel
   }
   if (WRONG_CREDENTIALS.test(code)) {
     const hint =
-      'Correct the file of --backup-s3-credentials. The node rereads it without a restart.';
+      'Correct the file of --backup-s3-credentials, or the credentials that the AWS SDK finds. The node rereads files without a restart.';
     return failure('store_denied', 'the server rejected the credentials', hint);
   }
   if (status === 507 || FULL.test(code)) {
@@ -176,6 +211,7 @@ export function failureOf(status: number, { code, message, region }: S3ErrorFiel
   }
   // 409 means that a concurrent request for the same key is in progress.
   const isTransient = status >= 500 || [408, 409, 429].includes(status) || TRANSIENT.test(code);
-  const reason = `the server answered ${label}${message === '' ? '' : `: ${message}`}`;
-  return new S3Failure('store_unavailable', reason, ENDPOINT_HINT, isTransient);
+  const isUnsupported = status === 501 || status === 505;
+  const retry = isTransient && !isUnsupported ? 'patiently' : 'never';
+  return new S3Failure('store_unavailable', `the server answered ${label}`, ENDPOINT_HINT, retry);
 }

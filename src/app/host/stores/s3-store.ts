@@ -9,12 +9,13 @@ import {
   isObjectName,
 } from '../../../base/kv/backup-location.ts';
 import { groupsOf } from './byte-pieces.ts';
-import type { S3Client, S3Reply } from './s3-client.ts';
+import type { S3Client, S3Reply, S3Request } from './s3-client.ts';
+import { S3Download } from './s3-download.ts';
 import type { ListingPage } from './s3-replies.ts';
-import { failureOf, invalidReply, parseListing } from './s3-replies.ts';
+import { checkSuccess, invalidReply, parseListing } from './s3-replies.ts';
+import type { S3Retries } from './s3-retries.ts';
 
 const HASH_STEP_BYTES = 512 << 10;
-const READ_BYTES_MAX = 1 << 30;
 const PAGE_KEYS = 1000;
 const PAGE_BYTES_MAX = 4 << 20;
 /** A server may return pages without objects, for example while it skips deleted versions, but not forever. */
@@ -23,13 +24,19 @@ const EMPTY_PAGES_MAX = 1000;
 export class S3Store implements ObjectStore {
   readonly location: string;
   readonly #client: S3Client;
+  readonly #retries: S3Retries;
   readonly #bucket: string;
   /** Empty, or ends with a slash. */
   readonly #prefix: string;
 
-  constructor(location: Extract<BackupLocation, { kind: 's3' }>, client: S3Client) {
+  constructor(
+    location: Extract<BackupLocation, { kind: 's3' }>,
+    client: S3Client,
+    retries: S3Retries,
+  ) {
     this.location = location.canonical;
     this.#client = client;
+    this.#retries = retries;
     this.#bucket = location.bucket;
     this.#prefix = location.path === '' ? '' : `${location.path}/`;
   }
@@ -39,12 +46,13 @@ export class S3Store implements ObjectStore {
    * uploads of one name that overlap in time can both succeed.
    */
   async create(name: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<boolean> {
-    const path = this.#pathOf(name);
+    const object = this.#objectOf(name);
     const checksums = await checksumsOf(parts, signal);
     const put = (headers: Record<string, string>): Promise<S3Reply> =>
-      this.#client.send({ method: 'PUT', path, headers, body: parts }, signal);
+      this.#client.send({ method: 'PUT', ...object, headers, body: parts }, signal);
     return this.#retrying('write', name, signal, async () => {
-      if ((await this.#get(path, 0, 1, signal)) !== undefined) return false;
+      if ((await new S3Download(this.#client, object, 0, 1).attempt(signal)) !== undefined)
+        return false;
       let reply = await put({ ...checksums, 'if-none-match': '*' });
       if (reply.error?.code === 'NotImplemented') reply = await put(checksums);
       if (reply.status === 412) return false;
@@ -58,37 +66,12 @@ export class S3Store implements ObjectStore {
     { offset, length }: { readonly offset: number; readonly length: number },
     signal: AbortSignal,
   ): Promise<Buffer | undefined> {
-    const path = this.#pathOf(name);
-    return this.#retrying('read', name, signal, async () => {
-      // A range cannot be empty.
-      const content = await this.#get(path, offset, Math.max(1, length), signal);
-      return content?.subarray(0, length);
-    });
-  }
-
-  async #get(
-    path: string,
-    offset: number,
-    wantedBytes: number,
-    signal: AbortSignal,
-  ): Promise<Buffer | undefined> {
-    const length = Math.min(wantedBytes, READ_BYTES_MAX);
-    const headers = { range: `bytes=${offset}-${offset + length - 1}` };
-    // A server that ignores the range sends the whole object with status 200.
-    const partOf = (status: number) => ({ offset: status === 206 ? 0 : offset, length });
-    const reply = await this.#client.send({ method: 'GET', path, headers, partOf }, signal);
-    // A 404 without this code may come from a proxy, and says nothing about the object.
-    if (reply.error?.code === 'NoSuchKey') return undefined;
-    if (reply.status === 416) return Buffer.alloc(0);
-    checkSuccess(reply);
-    if (reply.status !== 206) return reply.body;
-    const [, first, size] =
-      /^bytes (\d+)--?\d+\/(\d+)$/.exec(reply.headers['content-range'] ?? '') ?? [];
-    const expectedBytes = Math.min(length, Number(size) - offset);
-    if (Number(first) !== offset || reply.body.length !== expectedBytes) {
-      throw invalidReply('a different range than was requested');
-    }
-    return reply.body;
+    const object = this.#objectOf(name);
+    // A range cannot be empty.
+    const download = new S3Download(this.#client, object, offset, Math.max(1, length));
+    const attempt = (): Promise<Buffer | undefined> => download.attempt(signal);
+    const content = await this.#retrying('read', name, signal, attempt, () => download.doneBytes);
+    return content?.subarray(0, length);
   }
 
   async *list(folder: string, signal: AbortSignal): AsyncIterable<StoredObject> {
@@ -129,23 +112,23 @@ export class S3Store implements ObjectStore {
     const query = `list-type=2&encoding-type=url&max-keys=${PAGE_KEYS}&prefix=${encodeURIComponent(prefix)}`;
     const rest = token === undefined ? '' : `&continuation-token=${encodeURIComponent(token)}`;
     const partOf = () => ({ offset: 0, length: PAGE_BYTES_MAX });
-    const path = `${this.#bucket}?${query}${rest}`;
-    const reply = await this.#client.send({ method: 'GET', path, partOf }, signal);
+    const listing = { bucket: this.#bucket, path: `?${query}${rest}` };
+    const reply = await this.#client.send({ method: 'GET', ...listing, partOf }, signal);
     checkSuccess(reply);
     return parseListing(reply.body);
   }
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    const path = this.#pathOf(name);
+    const object = this.#objectOf(name);
     await this.#retrying('remove', name, signal, async () => {
-      const reply = await this.#client.send({ method: 'DELETE', path }, signal);
+      const reply = await this.#client.send({ method: 'DELETE', ...object }, signal);
       if (reply.error?.code !== 'NoSuchKey') checkSuccess(reply);
     });
   }
 
-  #pathOf(name: string): string {
+  #objectOf(name: string): Pick<S3Request, 'bucket' | 'path'> {
     checkObjectName(this.location, name);
-    return `${this.#bucket}/${this.#prefix}${name}`;
+    return { bucket: this.#bucket, path: `/${this.#prefix}${name}` };
   }
 
   #retrying<T>(
@@ -153,13 +136,11 @@ export class S3Store implements ObjectStore {
     name: string,
     signal: AbortSignal,
     attempt: () => Promise<T>,
+    doneBytes?: () => number,
   ): Promise<T> {
-    return this.#client.retrying(`could not ${verb} "${this.location}/${name}"`, signal, attempt);
+    const what = `could not ${verb} "${this.location}/${name}"`;
+    return this.#retries.run(what, signal, attempt, doneBytes);
   }
-}
-
-function checkSuccess({ status, error }: S3Reply): void {
-  if (error !== undefined) throw failureOf(status, error);
 }
 
 /** The signature covers the SHA-256. Buckets with Object Lock require the MD5, and some servers verify only that. */
