@@ -229,6 +229,11 @@ export class SqlSessionFactory implements SessionFactory {
     ]);
   }
 
+  /** The node's SQL budget. */
+  get memory(): NodeMemory {
+    return this.#shared.memory;
+  }
+
   /** Returns the catalog of etcd's keys in the database with this name. */
   keyCatalog(database: string): KeyCatalog {
     return new KeyCatalog(this.#shared, database, this.#options.databases ?? []);

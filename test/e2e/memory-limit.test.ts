@@ -1,11 +1,14 @@
 /**
  * Runs a node with `--memory 512MiB` under an operating system memory limit (RLIMIT_DATA, set by `prlimit`). Every
- * statement of an unprivileged role must either succeed or fail with 53200, and the node must keep serving.
+ * statement of an unprivileged role must either succeed or fail with 53200, and the node must keep serving. The
+ * same applies to etcd's calls and their errors.
  */
 import { spawnSync } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { heapFlags } from '../../src/app/node/memory-shares.ts';
+import { EtcdFlood, TOO_MANY } from '../support/etcd-floods.ts';
+import { freePort } from '../support/free-ports.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const MIB = 2 ** 20;
@@ -23,6 +26,7 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
   let cluster: ProcessCluster;
   let admin: WireClient;
   let clients: WireClient[] = [];
+  let flood: EtcdFlood;
 
   async function connect(): Promise<WireClient> {
     const client = await cluster.connect(1);
@@ -43,9 +47,11 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
   }
 
   beforeAll(async () => {
+    const etcdPort = await freePort();
+    flood = new EtcdFlood(etcdPort);
     cluster = await ProcessCluster.start({
       nodes: 1,
-      flags: ['--memory', '512MiB'],
+      flags: ['--memory', '512MiB', '--etcd-port', String(etcdPort)],
       prepare: () =>
         Promise.resolve({
           prefix: ['prlimit', `--data=${BUDGET_BYTES + STACKS_BYTES}`],
@@ -136,5 +142,56 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
       BEGIN RAISE '%', ${wide(4_000_000)};
       EXCEPTION WHEN raise_exception THEN PERFORM pg_temp.deep(g + 1); END $$`;
     expect(await outcomeOf([sql, 'SELECT pg_temp.deep(1)'])).toBe('53200');
+  });
+
+  describe("etcd's API", () => {
+    const prefixed = (text: string) => ({
+      key: Buffer.from(`${text}/`),
+      rangeEnd: Buffer.from(`${text}0`),
+    });
+    const key = Buffer.from('large/0');
+    const value = Buffer.alloc(MIB, 'v');
+    const succeedOrWait = (outcomes: string[]): void =>
+      expect(outcomes.filter((each) => each !== TOO_MANY)).toEqual(['0']);
+
+    beforeAll(async () => {
+      for (let i = 0; i < 20; i++)
+        await flood.calls(1, 'KV/Put', { key: Buffer.from(`large/${i}`), value });
+      for (let i = 0; i < 20; i++) {
+        const keys = times(100, (j) => `tiny/${i}/${j}`);
+        const success = keys.map((each) => ({ requestPut: { key: Buffer.from(each) } }));
+        await flood.calls(1, 'KV/Txn', { success });
+      }
+    });
+
+    afterEach(async () => {
+      expect(await flood.calls(1, 'KV/Put', { key: Buffer.from('small') })).toEqual(['0']);
+      flood.close();
+    });
+
+    it('refuses transactions whose many small keys do not fit', async () => {
+      const success = Array.from({ length: 128 }, () => ({ requestRange: prefixed('tiny') }));
+      for (const outcome of await flood.calls(2, 'KV/Txn', { success }))
+        expect(outcome).toMatch(/^8 etcdserver: (response is too large|too many requests)/);
+    });
+
+    it('queues large reads in both protocols', async () => {
+      const sorted = { ...prefixed('large'), sortTarget: 'VALUE' };
+      const inJson = { key: btoa('large/'), range_end: btoa('large0') };
+      const [ranges, gets, posts] = await Promise.all([
+        flood.calls(12, 'KV/Range', sorted),
+        flood.calls(200, 'KV/Range', { key }),
+        flood.posts(3, 'kv/range', inJson),
+      ]);
+      succeedOrWait([...new Set([...ranges, ...gets])]);
+      expect(posts.filter((status) => status !== 200 && status !== 429)).toEqual([]);
+    });
+
+    it('bounds the events of watches that are not read', async () => {
+      await flood.stalledWatches(400, { ...prefixed('large'), startRevision: 1 });
+      await flood.stalledWatches(600, { key, prevKv: true });
+      succeedOrWait(await flood.calls(1, 'KV/Put', { key, value: Buffer.from('small') }));
+      expect(await flood.calls(1, 'KV/Range', { ...prefixed('tiny'), limit: 10 })).toEqual(['0']);
+    });
   });
 });

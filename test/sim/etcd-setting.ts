@@ -2,6 +2,7 @@
 import { expect } from 'vitest';
 import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
 import type { KeyEvent } from '../../sql/coord/keys/key-requests.ts';
+import type { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type {
   EtcdCall,
   RequestStream,
@@ -107,9 +108,14 @@ export class EtcdSetting {
     return api;
   }
 
-  serve(id: number, database: string): EtcdServices {
+  serve(id: number, database: string, budget?: NodeMemory): EtcdServices {
     const { node, sessions } = this.setting.cluster.at(id);
-    const api = new EtcdServices({ env: must(node).env, sessions: must(sessions), database });
+    const api = new EtcdServices({
+      env: must(node).env,
+      sessions: must(sessions),
+      database,
+      budget,
+    });
     api.start();
     return api;
   }

@@ -8,6 +8,8 @@ import path from 'node:path';
 import type tls from 'node:tls';
 import pg from 'pg';
 import protobuf from 'protobufjs';
+import { KeyMemory } from '../../sql/coord/keys/key-memory.ts';
+import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type { EtcdApi } from '../../src/app/etcd/etcd-api.ts';
 import { ETCD_TLS_PROTOCOLS } from '../../src/app/etcd/server/etcd-connection.ts';
 import { EtcdServer } from '../../src/app/etcd/server/etcd-server.ts';
@@ -42,6 +44,8 @@ export class WireServer {
   /** How far the server's clocks are ahead. */
   skewMs = 0;
   readonly errors: LogFields[] = [];
+  readonly budget = new NodeMemory(64 * 2 ** 20);
+  readonly memory: KeyMemory;
   readonly local: LocalServer;
   readonly server: EtcdServer;
   #rules: AccessRules = BUILT_IN_RULES;
@@ -72,8 +76,10 @@ export class WireServer {
       (name: keyof EtcdApi) =>
       (...args: unknown[]): unknown =>
         (this.handlers[name] as (...args: unknown[]) => unknown)(...args);
+    this.memory = new KeyMemory(this.budget, env);
     this.server = new EtcdServer({
       env,
+      memory: this.memory,
       api: Object.fromEntries(
         API_METHODS.map((name) => [name, forward(name)]),
       ) as unknown as EtcdApi,

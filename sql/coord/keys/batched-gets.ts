@@ -5,6 +5,7 @@
 import { must } from '../../../src/base/assert.ts';
 import type { KvVersion, SessionTxn } from '../../../src/base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { isPromise } from '../../../src/base/maybe-promise.ts';
 import { spanContains, type Key } from '../../../src/base/span.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import type { KeyTables } from './key-tables.ts';
@@ -52,21 +53,27 @@ export class BatchedGets {
 
   #batchFor(tables: KeyTables): Batch {
     const open = this.#open;
-    if (open?.tables === tables && open.keys.length < BATCH_KEYS_MAX) return open;
+    const { keyReadBytes, readBytesMax } = this.#ports.memory;
+    const keysMax = Math.min(BATCH_KEYS_MAX, readBytesMax / keyReadBytes);
+    if (open?.tables === tables && open.keys.length + 1 <= keysMax) return open;
     const keys: Key[] = [];
     return (this.#open = { tables, keys, result: this.#readSoon(tables, keys) });
   }
 
   async #readSoon(tables: KeyTables, keys: readonly Key[]): Promise<BatchResult> {
-    const { kv, scheduler, signal } = this.#ports;
+    const { kv, memory, scheduler, signal } = this.#ports;
     await new Promise<void>((resolve) => scheduler.defer(resolve));
     if (this.#open?.keys === keys) this.#open = undefined;
+    const turn = memory.beginRead(keys.length * memory.keyReadBytes);
+    const readBytes = isPromise(turn) ? await turn : turn;
     const txn = kv.begin({ txnMaxBytes: 0, signal });
     try {
       const versions = await readWithRevision(txn, tables, keys);
+      for (let i = 0; i < keys.length; i++) memory.noteValue(versions[i]?.value.length ?? 0);
       return { versions, revision: versions[keys.length]?.ts ?? 0, ts: must(txn.snapshotTs) };
     } finally {
       txn.rollback();
+      memory.endRead(readBytes);
     }
   }
 }

@@ -12,6 +12,7 @@ const MESSAGES = {
   lease_not_found: 'etcdserver: requested lease not found',
   compacted: 'etcdserver: mvcc: required revision has been compacted',
   future_revision: 'etcdserver: mvcc: required revision is a future revision',
+  overloaded: 'etcdserver: too many requests',
   response_too_large:
     'etcdserver: response is too large: ask for fewer keys, for example with a limit',
 } as const;

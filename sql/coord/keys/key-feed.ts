@@ -11,6 +11,11 @@ import { NO_BYTES, type KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';
 
 const BUFFER_BYTES = 16 * 2 ** 20;
+/** Limit on the buffer, as a fraction of the SQL budget. The buffer counts twice, for the encodings of its events. */
+const BUFFER_FRACTION = 1 / 16;
+/** The estimated memory of the feed of a watch that is behind the buffer. */
+const PRIVATE_FEED_BYTES = 4 * 2 ** 20;
+const PRIVATE_FEEDS_FRACTION = 1 / 8;
 /** The memory of a change and its events, apart from the keys and values. */
 const CHANGE_BYTES = 512;
 
@@ -66,14 +71,26 @@ export class KeyChange implements KeyedChange {
   }
 }
 
-export function keyFeedOf({ kv, scheduler }: StorePorts, tables: KeyTables): SharedFeed<KeyChange> {
+export function sizeOfChanges(changes: readonly KeyChange[]): number {
+  return changes.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+export function keyFeedOf(ports: StorePorts, tables: KeyTables): SharedFeed<KeyChange> {
+  const { kv, memory, scheduler } = ports;
+  const bufferBytes = Math.min(BUFFER_BYTES, Math.floor(memory.budgetBytes * BUFFER_FRACTION));
   const open = (after: Timestamp, signal: AbortSignal, span?: Span): ChangeSource<KeyChange> => {
     const spans = [span ?? tables.keys.span];
     const purpose = span === undefined ? 'etcd watches' : 'etcd watch that is catching up';
     const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, purpose, signal });
     let position = after;
+    // Watches that exist must go on, so a feed opens even if its memory cannot be charged. Their number is limited.
+    const bytes = span === undefined ? 2 * bufferBytes : PRIVATE_FEED_BYTES;
+    const chargedBytes = memory.streams.take(bytes, true) ? bytes : 0;
     return {
-      close: () => feed.close(),
+      close() {
+        feed.close();
+        memory.streams.giveBack(chargedBytes);
+      },
       async next() {
         // A progress request waits until the feed has reached the revision of the store.
         const { changes, resolved } = await nextSteadily({ kv, scheduler }, feed, position);
@@ -89,6 +106,7 @@ export function keyFeedOf({ kv, scheduler }: StorePorts, tables: KeyTables): Sha
     open,
     now: () => kv.now(),
     sizeOf: ({ bytes }) => bytes,
-    bufferBytes: BUFFER_BYTES,
+    bufferBytes,
+    privateFeedsMax: Math.ceil((memory.budgetBytes * PRIVATE_FEEDS_FRACTION) / PRIVATE_FEED_BYTES),
   });
 }

@@ -11,13 +11,21 @@ import { KeyError } from './key-errors.ts';
 import { KeyTables } from './key-tables.ts';
 import { KeyView } from './key-view.ts';
 import { decodeOutcome, decodeProgram, encodeOutcome, encodeProgram } from './program-codec.ts';
+import { ResponseSize } from './response-memory.ts';
 import { LOCK_WAIT_MS } from './revision-row.ts';
 import { evaluateTxn, hasChanges, type KeyTxn, type TxnOutcome } from './txn-evaluator.ts';
 
-/** Returns undefined if the transaction fails or changes nothing. The gateway then evaluates it at a snapshot. */
-function* tryTxn(view: KeyView, request: KeyTxn): Steps<TxnOutcome | undefined> {
+/** Limit on the previous values that a program returns. The leader has no memory reserved for them. */
+export const PROGRAM_RESULT_BYTES_MAX = 64 * 1024;
+
+/**
+ * Returns undefined if the transaction fails, changes nothing or returns too much. The gateway then evaluates it
+ * itself.
+ */
+function* tryTxn(view: KeyView, request: KeyTxn, bytesMax?: number): Steps<TxnOutcome | undefined> {
   try {
-    const outcome = yield* evaluateTxn(view, request, yield* view.revision());
+    const size = new ResponseSize(undefined, bytesMax);
+    const outcome = yield* evaluateTxn(view, request, yield* view.revision(), size);
     return hasChanges(outcome) ? outcome : undefined;
   } catch (error) {
     if (error instanceof KvError || error instanceof KeyError) return undefined;
@@ -45,7 +53,7 @@ export class KeyProgram implements RowProgram {
   }
 
   run(txn: KvTxn): MaybePromise<boolean> {
-    return run(this.#evaluate(new KeyView(txn, this.#tables)));
+    return run(this.#evaluate(new KeyView(txn, this.#tables), PROGRAM_RESULT_BYTES_MAX));
   }
 
   encode(): Uint8Array {
@@ -72,8 +80,8 @@ export class KeyProgram implements RowProgram {
     }
   }
 
-  *#evaluate(view: KeyView): Steps<boolean> {
-    this.outcome = yield* tryTxn(view, this.#request);
+  *#evaluate(view: KeyView, bytesMax?: number): Steps<boolean> {
+    this.outcome = yield* tryTxn(view, this.#request, bytesMax);
     return this.outcome !== undefined;
   }
 }
@@ -107,7 +115,7 @@ export class PeerKeyPrograms {
     if (keys === undefined || state === undefined || leases === undefined) return false;
     this.#tables = KeyTables.reusing(this.#tables, { keys, state, leases });
     return thenMaybe(
-      run(tryTxn(new KeyView(txn, this.#tables), request)),
+      run(tryTxn(new KeyView(txn, this.#tables), request, PROGRAM_RESULT_BYTES_MAX)),
       (outcome) => outcome !== undefined && (!hasResult || encodeOutcome(outcome)),
     );
   }

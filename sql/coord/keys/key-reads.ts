@@ -11,8 +11,9 @@ import { Compacted, KeyError } from './key-errors.ts';
 import { isTooOld, type KeyHistory } from './key-history.ts';
 import type { RangeRequest, RangeResponse } from './key-requests.ts';
 import type { KeyTables } from './key-tables.ts';
-import { KeyView, ResponseSize } from './key-view.ts';
+import { KeyView, type ViewHost } from './key-view.ts';
 import { RangeResult, readRange } from './range-reader.ts';
+import { ResponseSize, type ResponseMemory } from './response-memory.ts';
 import type { StorePorts } from './store-ports.ts';
 
 /** The limit on the writes of one call. It matters only for the deletion of a large range. */
@@ -21,6 +22,8 @@ const TXN_BYTES_MAX = 256 * 2 ** 20;
 /** Its signal is read only by calls that can take long. */
 export interface KeyCaller {
   readonly signal: AbortSignal;
+  /** Without it, the response is not charged. */
+  readonly memory?: ResponseMemory | undefined;
 }
 
 export interface StoreState extends StorePosition {
@@ -34,7 +37,7 @@ export class KeyReads {
   readonly history: KeyHistory;
   readonly #ports: StorePorts;
   readonly #gets: BatchedGets;
-  readonly #work: LongWork;
+  readonly #viewHost: ViewHost;
   #knownRevision: number;
 
   constructor(ports: StorePorts, tables: KeyTables, history: KeyHistory) {
@@ -42,7 +45,7 @@ export class KeyReads {
     this.history = history;
     this.#ports = ports;
     this.#gets = new BatchedGets(ports);
-    this.#work = new LongWork(ports);
+    this.#viewHost = { work: new LongWork(ports), memory: ports.memory };
     this.#knownRevision = history.origin;
   }
 
@@ -66,7 +69,7 @@ export class KeyReads {
   /** Begins a transaction, at the present or at `asOf`. The caller must end it. */
   begin(signal = this.#ports.signal, asOf?: Timestamp): KeyView<SessionTxn> {
     const txn = this.#ports.kv.begin({ txnMaxBytes: TXN_BYTES_MAX, signal, asOf });
-    return new KeyView(txn, this.tables, this.#work, asOf !== undefined);
+    return new KeyView(txn, this.tables, this.#viewHost, asOf !== undefined);
   }
 
   async position(): Promise<StorePosition> {
@@ -92,12 +95,12 @@ export class KeyReads {
   /** Reads a range, and also returns the timestamp of the snapshot. */
   async rangeAt(
     request: RangeRequest,
-    signal: AbortSignal,
+    { signal, memory }: KeyCaller,
     asOf?: Timestamp,
   ): Promise<[RangeResponse, Timestamp]> {
     const view = this.begin(signal, asOf);
     try {
-      const result = new RangeResult(request, new ResponseSize());
+      const result = new RangeResult(request, new ResponseSize(memory));
       const revision = this.noteRevision(await run(view.revision()));
       if (request.revision > 0) {
         this.checkRevision(request.revision, revision, await run(view.compacted()));
@@ -131,13 +134,13 @@ export class KeyReads {
     }
   }
 
-  *keysOfLease(lease: bigint, signal: AbortSignal): Steps<Uint8Array[]> {
+  *keysOfLease(lease: bigint, { signal, memory }: KeyCaller): Steps<Uint8Array[]> {
     const view = this.begin(signal);
     const { txn, tables } = view;
     const cursor = txn.scan(tables.leaseSpan(lease), tables.keys.fence);
     try {
       const keys: Uint8Array[] = [];
-      const size = new ResponseSize();
+      const size = new ResponseSize(memory);
       for (let rows; (rows = yield* view.nextBatch(cursor));) {
         for (const entry of rows) {
           const key = tables.keyOf(tables.keys.keyOfPieces(IndexCodec.primaryPieces(entry)));
@@ -147,18 +150,18 @@ export class KeyReads {
       }
       return keys;
     } finally {
-      cursor.close();
+      view.close(cursor);
       txn.rollback();
     }
   }
 
   #linearizableRange(request: RangeRequest, caller: KeyCaller): Promise<RangeResponse> {
     if (request.rangeEnd.length > 0 || request.revision > 0)
-      return this.rangeAt(request, caller.signal).then(([response]) => response);
+      return this.rangeAt(request, caller).then(([response]) => response);
     const { tables } = this;
     const key = tables.rowKey(request.key);
     return this.#gets.get(tables, key, (row, { revision }) => {
-      const result = new RangeResult(request, new ResponseSize());
+      const result = new RangeResult(request, new ResponseSize(caller.memory));
       result.addOne(row && tables.decode(key, row));
       return result.response(this.noteRevision(revision));
     });
@@ -171,6 +174,6 @@ export class KeyReads {
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
     }
-    return (await this.rangeAt(request, caller.signal, this.#ports.kv.closedTime()))[0];
+    return (await this.rangeAt(request, caller, this.#ports.kv.closedTime()))[0];
   }
 }

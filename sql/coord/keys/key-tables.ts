@@ -13,6 +13,14 @@ import type { KeyRange, KeyValue } from './key-requests.ts';
 export const UNCOMMITTED = -1;
 export const NO_BYTES: Uint8Array = Buffer.alloc(0);
 
+/** Returns a copy that shares no memory with other buffers. */
+export function copyOf(bytes: Uint8Array): Uint8Array {
+  if (bytes.length === 0) return NO_BYTES;
+  const copy = Buffer.alloc(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
 export interface KeyCodecs {
   readonly keys: TableCodec;
   readonly state: TableCodec;

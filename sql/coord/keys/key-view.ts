@@ -4,46 +4,32 @@ import type { KvCursor, KvRow, KvTxn, TableFence } from '../../../src/base/kv/kv
 import type { LongWork } from '../../../src/base/long-work.ts';
 import type { Key, Span } from '../../../src/base/span.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
-import { KeyError } from './key-errors.ts';
+import type { KeyMemory } from './key-memory.ts';
 import type { KeyValue } from './key-requests.ts';
 import type { KeyTables } from './key-tables.ts';
 
-const RESPONSE_BYTES_MAX = 128 * 2 ** 20;
-/** The memory that a decoded key takes, apart from its bytes. */
-const KEY_VALUE_BYTES = 256;
+/** A batch of a scan, and the second read that decodes it. */
+const SCAN_BYTES = 2 ** 20;
 
-type Sized = Pick<KeyValue, 'key' | 'value'>;
-
-function sizeOfKeyValue({ key, value }: Sized): number {
-  return KEY_VALUE_BYTES + key.length + value.length;
-}
-
-/** Bounds the memory of the keys and values of one response. */
-export class ResponseSize {
-  #bytes = 0;
-
-  add(kv: Sized): void {
-    this.#bytes += sizeOfKeyValue(kv);
-    if (this.#bytes > RESPONSE_BYTES_MAX) throw new KeyError('response_too_large');
-  }
-
-  remove(kv: KeyValue): void {
-    this.#bytes -= sizeOfKeyValue(kv);
-  }
+/** Absent in a row program, which cannot yield or wait for memory. */
+export interface ViewHost {
+  readonly work: LongWork;
+  readonly memory: KeyMemory;
 }
 
 export class KeyView<Txn extends KvTxn = KvTxn> {
   readonly txn: Txn;
   readonly tables: KeyTables;
-  /** Absent in a row program, which cannot yield. */
-  readonly #work: LongWork | undefined;
+  readonly #host: ViewHost | undefined;
   /** A historical read checks no schema version. The columns never change, but each GRANT makes a new version. */
   readonly #isPast: boolean;
+  /** Set while a read is in progress, and while the caller has a batch of a scan. */
+  #readBytes: number | undefined;
 
-  constructor(txn: Txn, tables: KeyTables, work?: LongWork, isPast = false) {
+  constructor(txn: Txn, tables: KeyTables, host?: ViewHost, isPast = false) {
     this.txn = txn;
     this.tables = tables;
-    this.#work = work;
+    this.#host = host;
     this.#isPast = isPast;
   }
 
@@ -60,23 +46,40 @@ export class KeyView<Txn extends KvTxn = KvTxn> {
     return this.tables.decodeCompacted(value);
   }
 
+  /** It must not be called during a scan. */
   *get(key: Key): Steps<KeyValue | undefined> {
-    const [row] = yield* wait(this.txn.getVersions([key], this.#fence(this.tables.keys.fence)));
-    return row && this.tables.decode(key, row);
+    const memory = this.#host?.memory;
+    if (memory !== undefined) this.#readBytes = yield* wait(memory.beginRead(memory.keyReadBytes));
+    try {
+      const [row] = yield* wait(this.txn.getVersions([key], this.#fence(this.tables.keys.fence)));
+      memory?.noteValue(row?.value.length ?? 0);
+      return row && this.tables.decode(key, row);
+    } finally {
+      this.#endRead();
+    }
   }
 
-  /** The caller must close the cursor. */
+  /** The caller must end the scan with `close`. */
   scan(span: Span, reverse = false): KvCursor {
     return this.txn.scan(span, this.#fence(this.tables.keys.fence), { reverse });
   }
 
+  /**
+   * Concurrent scans take turns after each batch. The caller should handle a batch in a function of its own, so that no
+   * variable keeps the rows alive during the next wait.
+   */
   *nextBatch(cursor: KvCursor): Steps<readonly KvRow[] | undefined> {
-    yield* this.yieldNow();
+    this.#endRead();
+    if (this.#host !== undefined) {
+      yield* this.#host.work.yieldNow();
+      this.#readBytes = yield* wait(this.#host.memory.beginRead(SCAN_BYTES));
+    }
     return yield* wait(cursor.next());
   }
 
-  *yieldNow(): Steps<void> {
-    if (this.#work !== undefined) yield* this.#work.yieldNow();
+  close(cursor: KvCursor): void {
+    cursor.close();
+    this.#endRead();
   }
 
   /** Decodes scanned rows. That takes a second read, because a scan returns no timestamps. */
@@ -85,6 +88,12 @@ export class KeyView<Txn extends KvTxn = KvTxn> {
     const keys = rows.map(({ key }) => key);
     const versions = yield* wait(this.txn.getVersions(keys, this.#fence(this.tables.keys.fence)));
     return keys.map((key, i) => this.tables.decode(key, must(versions[i])));
+  }
+
+  #endRead(): void {
+    const bytes = this.#readBytes;
+    this.#readBytes = undefined;
+    if (bytes !== undefined) this.#host?.memory.endRead(bytes);
   }
 
   #fence(fence: TableFence): TableFence | undefined {

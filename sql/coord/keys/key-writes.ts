@@ -9,12 +9,13 @@ import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { Compacted, KeyError } from './key-errors.ts';
-import { KeyProgram } from './key-program.ts';
+import { KeyProgram, PROGRAM_RESULT_BYTES_MAX } from './key-program.ts';
 import type { KeyCaller, KeyReads } from './key-reads.ts';
 import type { RequestOp, TxnResponse } from './key-requests.ts';
 import type { KeyView } from './key-view.ts';
 import { readRange, type OwnWrites, type RangeResult } from './range-reader.ts';
 import type { TxnSummary } from './request-checks.ts';
+import { isOverloaded, memoryToSend, ResponseSize } from './response-memory.ts';
 import { lockRevisionRow } from './revision-row.ts';
 import type { StorePorts } from './store-ports.ts';
 import { evaluateTxn, hasChanges, type KeyTxn, type TxnOutcome } from './txn-evaluator.ts';
@@ -32,6 +33,8 @@ interface TxnCall {
   readonly request: KeyTxn;
   readonly summary: TxnSummary;
   readonly caller: KeyCaller;
+  /** The previous values in the outcome of the last evaluation. */
+  readonly previous: ResponseSize;
 }
 
 export class KeyWrites {
@@ -45,8 +48,10 @@ export class KeyWrites {
 
   /** `summary` is the result of `checkTxn`. After any error except an ambiguous one, nothing was written. */
   *txn(request: KeyTxn, summary: TxnSummary, caller: KeyCaller): Steps<TxnResponse> {
-    const call = { request, summary, caller };
+    const call = { request, summary, caller, previous: new ResponseSize(caller.memory) };
     const isProgram = summary.writes && summary.fitsProgram;
+    if (isProgram && summary.keepsValues)
+      caller.memory?.add(memoryToSend(PROGRAM_RESULT_BYTES_MAX));
     const program = isProgram ? yield* this.#tryProgram(call) : 'refused';
     if (typeof program === 'object') return program;
     if (program === 'refused' && (isProgram || !summary.writes)) {
@@ -115,9 +120,10 @@ export class KeyWrites {
     return { outcome, ts: hasChanges(outcome) ? yield* wait(txn.commit()) : must(txn.snapshotTs) };
   }
 
-  *#evaluate(view: KeyView, { request, summary }: TxnCall): Steps<TxnOutcome> {
+  *#evaluate(view: KeyView, { request, summary, previous }: TxnCall): Steps<TxnOutcome> {
     const base = yield* this.#readRevision(view);
-    const outcome = yield* evaluateTxn(view, request, base);
+    previous.clear();
+    const outcome = yield* evaluateTxn(view, request, base, previous);
     if (!summary.readsPast) return outcome;
     const compacted = yield* view.compacted();
     for (const { requestRange } of operationsOf(request, [...outcome.branches])) {
@@ -152,9 +158,18 @@ export class KeyWrites {
   *#respond(call: TxnCall, { outcome, ts }: Evaluated): Steps<TxnResponse> {
     const isCommitted = hasChanges(outcome);
     if (isCommitted) this.#reads.noteRevision(ts);
+    const outcomeBytes = call.caller.memory?.usedBytes;
     const view = this.#viewAt(isCommitted ? ((ts - 1) as Timestamp) : ts);
     try {
-      return yield* this.#responder(call, outcome, ts, view).respond(call.request);
+      for (;;) {
+        try {
+          return yield* this.#responder(call, outcome, ts, view).respond(call.request);
+        } catch (error) {
+          // The call cannot start again after its commit, but its ranges can be read again.
+          if (!isCommitted || !isOverloaded(error)) throw error;
+          if (!(yield* wait(must(call.caller.memory).wait(outcomeBytes)))) throw error;
+        }
+      }
     } catch (error) {
       if (!isCommitted || !(error instanceof KvError || error instanceof KeyError)) throw error;
       const message = `the transaction has committed, but its ranges could not be read: ${error.message}`;
@@ -169,7 +184,8 @@ export class KeyWrites {
       result.request.revision > 0
         ? this.#reads.readPast(result, call.caller.signal)
         : readRange(view, result, own);
-    return new TxnResponder(view.tables, outcome, revision, read);
+    const size = new ResponseSize(call.caller.memory);
+    return new TxnResponder(view.tables, outcome, revision, read, size);
   }
 }
 

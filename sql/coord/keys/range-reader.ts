@@ -2,11 +2,13 @@
  * Evaluates a Range request. It counts all keys of the range, but decodes only those that can be in the result, and
  * keeps at most about twice the limit in memory.
  */
+import type { KvCursor, KvRow } from '../../../src/base/kv/kv-client.ts';
 import { spanContains, type Key, type Span } from '../../../src/base/span.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { KeyValue, RangeRequest, RangeResponse } from './key-requests.ts';
-import { NO_BYTES } from './key-tables.ts';
-import type { KeyView, ResponseSize } from './key-view.ts';
+import { copyOf, NO_BYTES } from './key-tables.ts';
+import type { KeyView } from './key-view.ts';
+import type { ResponseSize } from './response-memory.ts';
 
 /** The earlier writes of the transaction that a range is part of. A put hides a deletion. */
 export interface OwnWrites {
@@ -38,16 +40,27 @@ export function* readRange(
   } else if (span.start < span.end) {
     const cursor = view.scan(span, result.isDescendingByKey);
     try {
-      for (let rows; (rows = yield* view.nextBatch(cursor));) {
-        const visible = own === undefined ? rows : rows.filter(isVisible);
-        result.count += visible.length;
-        for (const kv of yield* view.decode(visible.slice(0, result.rowsWanted))) result.add(kv);
-      }
+      while (yield* readBatch(view, cursor, result, own && isVisible));
     } finally {
-      cursor.close();
+      view.close(cursor);
     }
   }
   for (const [key, kv] of own?.puts ?? []) if (spanContains(span, key)) result.addOne(kv);
+}
+
+/** Returns false at the end of the scan. */
+function* readBatch(
+  view: KeyView,
+  cursor: KvCursor,
+  result: RangeResult,
+  isVisible: ((row: KvRow) => boolean) | undefined,
+): Steps<boolean> {
+  const rows = yield* view.nextBatch(cursor);
+  if (rows === undefined) return false;
+  const visible = isVisible === undefined ? rows : rows.filter(isVisible);
+  result.count += visible.length;
+  for (const kv of yield* view.decode(visible.slice(0, result.rowsWanted))) result.add(kv);
+  return true;
 }
 
 export class RangeResult {
@@ -96,7 +109,8 @@ export class RangeResult {
     const { keysOnly, sortTarget } = this.request;
     const kept = keysOnly && sortTarget !== 'VALUE' ? withoutValue(kv) : kv;
     this.#size.add(kept);
-    if (this.#kvs.push(kept) >= 2 * this.#keptMax) this.#trim();
+    const isSparse = this.#hasFilters || (!this.#selectsByKey && this.#keptMax < Infinity);
+    if (this.#kvs.push(isSparse ? detached(kept) : kept) >= 2 * this.#keptMax) this.#trim();
   }
 
   clear(): void {
@@ -137,6 +151,11 @@ export class RangeResult {
       (maxCreateRevision === 0 || createRevision <= maxCreateRevision)
     );
   }
+}
+
+/** A decoded key is a view of a larger buffer, which it keeps alive even if the other keys are dropped. */
+function detached(kv: KeyValue): KeyValue {
+  return { ...kv, key: copyOf(kv.key), value: copyOf(kv.value) };
 }
 
 export function withoutValue(kv: KeyValue): KeyValue {

@@ -21,6 +21,8 @@ export class TxnSummary {
   /** Whether it compares or deletes a range. */
   needsScans = false;
   readsPast = false;
+  /** Whether its outcome contains the previous values of keys. */
+  keepsValues = false;
   operations = 0;
   bytes = 0;
 
@@ -74,10 +76,12 @@ function checkOperation(op: RequestOp, allowed: number, summary: TxnSummary): vo
     checkPut(put);
     summary.puts = true;
     summary.reads ||= put.prevKv;
+    summary.keepsValues ||= put.prevKv || put.ignoreValue;
   } else if (deletion !== undefined) {
     addOperation(summary, deletion, deletion.rangeEnd.length);
     summary.deletes = true;
     summary.reads ||= deletion.prevKv;
+    summary.keepsValues ||= deletion.prevKv;
     summary.needsScans ||= deletion.rangeEnd.length > 0;
   } else if (requestTxn !== undefined) {
     summary.operations++;

@@ -3,6 +3,7 @@
  * etcd, all compares see the state before the transaction, including those of nested transactions. Range reads are
  * evaluated afterwards (txn-response.ts).
  */
+import type { KvCursor } from '../../../src/base/kv/kv-client.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import { liveLease } from '../leases/lease-rows.ts';
 import { KeyError } from './key-errors.ts';
@@ -15,8 +16,9 @@ import type {
   TxnRequest,
 } from './key-requests.ts';
 import { NO_BYTES, UNCOMMITTED } from './key-tables.ts';
-import { ResponseSize, type KeyView } from './key-view.ts';
+import type { KeyView } from './key-view.ts';
 import { withoutValue } from './range-reader.ts';
+import type { ResponseSize } from './response-memory.ts';
 import { writeRevisionRow } from './revision-row.ts';
 
 export interface WriteResult {
@@ -54,7 +56,13 @@ export function hasChanges({ writes }: TxnOutcome): boolean {
   return writes.some(({ count }) => count > 0);
 }
 
-export function* evaluateTxn(view: KeyView, request: KeyTxn, base: number): Steps<TxnOutcome> {
+/** `size` counts the previous values that the outcome keeps. */
+export function* evaluateTxn(
+  view: KeyView,
+  request: KeyTxn,
+  base: number,
+  size: ResponseSize,
+): Steps<TxnOutcome> {
   const branches: boolean[] = [];
   const ops: RequestOp[] = [];
   yield* chooseBranches(view, request, branches, ops);
@@ -68,7 +76,6 @@ export function* evaluateTxn(view: KeyView, request: KeyTxn, base: number): Step
     if (put.lease !== 0n) yield* requireLease(view, put.lease);
   }
   const writes: WriteResult[] = [];
-  const size = new ResponseSize();
   let change: 'put' | 'delete' = 'delete';
   for (const { requestPut, requestDeleteRange } of ops) {
     if (requestPut !== undefined) {
@@ -118,13 +125,22 @@ function* isSatisfied(view: KeyView, compare: Compare): Steps<boolean> {
   const cursor = view.scan(span);
   try {
     let isEmpty = true;
-    for (let rows; (rows = yield* view.nextBatch(cursor)); isEmpty = false) {
-      if (!(yield* view.decode(rows)).every((kv) => matches(compare, kv))) return false;
-    }
+    for (let all; (all = yield* batchMatches(view, cursor, compare)) !== undefined; isEmpty = false)
+      if (!all) return false;
     return !isEmpty || matches(compare, undefined);
   } finally {
-    cursor.close();
+    view.close(cursor);
   }
+}
+
+/** Returns undefined at the end of the scan. */
+function* batchMatches(
+  view: KeyView,
+  cursor: KvCursor,
+  compare: Compare,
+): Steps<boolean | undefined> {
+  const rows = yield* view.nextBatch(cursor);
+  return rows && (yield* view.decode(rows)).every((kv) => matches(compare, kv));
 }
 
 function matches(compare: Compare, kv: KeyValue | undefined): boolean {
@@ -187,19 +203,31 @@ function* applyDelete(
     yield* tables.delete(txn, span.start, kv.lease);
     return { count: 1, previous: request.prevKv ? [kv] : NONE };
   }
-  const previous: KeyValue[] = [];
+  const deletion = { count: 0, previous: [] };
   const cursor = view.scan(span);
   try {
-    let count = 0;
-    for (let rows; (rows = yield* view.nextBatch(cursor)); count += rows.length) {
-      for (const kv of request.prevKv ? yield* view.decode(rows) : NONE) {
-        size.add(kv);
-        previous.push(kv);
-      }
-      for (const row of rows) yield* tables.delete(txn, row.key, tables.leaseOf(row));
-    }
-    return { count, previous };
+    while (yield* deleteBatch(view, cursor, deletion, request.prevKv ? size : undefined));
+    return deletion;
   } finally {
-    cursor.close();
+    view.close(cursor);
   }
+}
+
+/** Returns false at the end of the scan. The previous values are kept only if there is a `size`. */
+function* deleteBatch(
+  view: KeyView,
+  cursor: KvCursor,
+  deletion: { count: number; previous: KeyValue[] },
+  size: ResponseSize | undefined,
+): Steps<boolean> {
+  const { txn, tables } = view;
+  const rows = yield* view.nextBatch(cursor);
+  if (rows === undefined) return false;
+  for (const kv of size === undefined ? NONE : yield* view.decode(rows)) {
+    size?.add(kv);
+    deletion.previous.push(kv);
+  }
+  for (const row of rows) yield* tables.delete(txn, row.key, tables.leaseOf(row));
+  deletion.count += rows.length;
+  return true;
 }

@@ -17,8 +17,8 @@ import type {
   TxnResponse,
 } from './key-requests.ts';
 import { UNCOMMITTED, type KeyTables } from './key-tables.ts';
-import { ResponseSize } from './key-view.ts';
 import { RangeResult, type OwnWrites } from './range-reader.ts';
+import type { ResponseSize } from './response-memory.ts';
 import { afterPut, type TxnOutcome } from './txn-evaluator.ts';
 
 /** Fills a range's result. It ignores `own` if the request names a past revision. */
@@ -29,18 +29,25 @@ export class TxnResponder {
   readonly #outcome: TxnOutcome;
   readonly #commitRevision: number;
   readonly #read: RangeSource;
-  readonly #size = new ResponseSize();
+  readonly #size: ResponseSize;
   /** The revision of the store after the operations so far. */
   #revision: number;
   #own: OwnWrites | undefined;
   #branchCount = 0;
   #writeCount = 0;
 
-  constructor(tables: KeyTables, outcome: TxnOutcome, commitRevision: number, read: RangeSource) {
+  constructor(
+    tables: KeyTables,
+    outcome: TxnOutcome,
+    commitRevision: number,
+    read: RangeSource,
+    size: ResponseSize,
+  ) {
     this.#tables = tables;
     this.#outcome = outcome;
     this.#commitRevision = commitRevision;
     this.#read = read;
+    this.#size = size;
     this.#revision = outcome.base;
   }
 

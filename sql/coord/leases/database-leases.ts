@@ -147,19 +147,27 @@ export class DatabaseLeases implements Leases {
     return { ttlMs, remainingMs: Math.max(0, ttlMs - (this.#expiry?.ageMs(id) ?? 0)) };
   }
 
-  async list(caller: LeaseCaller): Promise<readonly bigint[]> {
+  async list(caller: LeaseCaller, onFound?: () => void): Promise<readonly bigint[]> {
     const role = await this.#roleOf(caller);
     return inOwnTransaction(this.#ports.database, caller.signal, (txn, { leases }) =>
-      this.#usableIds(txn, leases, role),
+      this.#usableIds(txn, leases, role, onFound),
     );
   }
 
-  *#usableIds(txn: KvTxn, leases: TableCodec, role: RolePrivileges): Steps<bigint[]> {
+  *#usableIds(
+    txn: KvTxn,
+    leases: TableCodec,
+    role: RolePrivileges,
+    onFound?: () => void,
+  ): Steps<bigint[]> {
     const ids: bigint[] = [];
     const work = new LongWork(this.#ports.env);
     yield* eachBatch(txn, leases, leases.span, (rows) => {
-      for (const lease of rows.map((row) => readLease(leases, row)))
-        if (isLive(leases, lease) && mayUse(role, lease)) ids.push(lease.id);
+      for (const lease of rows.map((row) => readLease(leases, row))) {
+        if (!isLive(leases, lease) || !mayUse(role, lease)) continue;
+        onFound?.();
+        ids.push(lease.id);
+      }
       return work.yieldNow();
     });
     return ids;

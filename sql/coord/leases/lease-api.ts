@@ -21,5 +21,6 @@ export interface Leases {
   /** Ends the lease, and deletes its keys, locks and ephemeral rows. Returns false if it had already ended. */
   revoke(caller: LeaseCaller, id: bigint): Promise<boolean>;
   describe(caller: LeaseCaller, id: bigint): Promise<LeaseState | undefined>;
-  list(caller: LeaseCaller): Promise<readonly bigint[]>;
+  /** `onFound` is called for each lease, and may throw to end the listing. */
+  list(caller: LeaseCaller, onFound?: () => void): Promise<readonly bigint[]>;
 }

@@ -18,6 +18,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../sql/coord/keys/key-requests.ts';
+import type { ResponseMemory } from '../../../sql/coord/keys/response-memory.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 
 export interface EtcdCall {
@@ -25,6 +26,8 @@ export interface EtcdCall {
   readonly roleOid: number;
   /** Aborted when the client cancels the call or disconnects. It is created on first use, because that is costly. */
   readonly signal: AbortSignal;
+  /** Is charged for the response until that is encoded. A caller that encodes nothing need not have it. */
+  readonly memory?: ResponseMemory | undefined;
 }
 
 /** The sending side of a streaming call. */

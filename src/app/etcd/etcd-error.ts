@@ -20,8 +20,8 @@ export class EtcdError extends Error {
   override readonly name = 'EtcdError';
   readonly status: keyof typeof GRPC_STATUS;
 
-  constructor(status: EtcdError['status'], message: string) {
-    super(message);
+  constructor(status: EtcdError['status'], message: string, cause?: Error) {
+    super(message, cause && { cause });
     this.status = status;
   }
 }

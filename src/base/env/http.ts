@@ -61,15 +61,17 @@ export interface HttpExchange extends Pick<HttpRequest, 'method' | 'path' | 'hea
   handler: ExchangeHandler | undefined;
   setReading(isReading: boolean): void;
   /** Sends a part of a response with the status 200. Returns false if the caller should wait for `onDrain`. */
-  write(text: string): boolean;
+  write(pieces: readonly Uint8Array[]): boolean;
   /** Ends the response. `status` is ignored after `write`. The handler is not called afterward. */
-  end(status: number, text: string): void;
+  end(status: number, body: string | readonly Uint8Array[]): void;
 }
 
 /** The HTTP side of a connection. Its owner passes on the events of the socket. */
 export interface HttpConnection extends SocketHandlers {
   /** The memory of the output that the client has not read yet. */
   readonly unsentBytes: number;
+  /** All output that has been passed to the socket so far. */
+  readonly sentBytes: number;
   /** Takes no more requests, and closes the connection after the current responses. */
   drain(): void;
 }

@@ -22,6 +22,10 @@ const TYPES = Object.entries({
 });
 const encoder = new ProtobufEncoder();
 
+function encode(type: MessageType, message: object): Buffer {
+  return Buffer.concat([encoder.encode(type, message)].flat());
+}
+
 function valueOf(field: Field, depth: number): fc.Arbitrary<unknown> {
   switch (field.kind) {
     case 'message':
@@ -56,12 +60,12 @@ describe.each(TYPES)('%s', (name, type) => {
   it('survives protobufjs and JSON unchanged', () => {
     const theirs = etcdProto().lookupType(name);
     const check = (message: Message): void => {
-      const decoded = theirs.decode(encoder.encode(type, message).subarray(5));
+      const decoded = theirs.decode(encode(type, message).subarray(5));
       const bytes = Buffer.from(
         theirs.encode(theirs.fromObject(theirs.toObject(decoded))).finish(),
       );
       expect(decodeProtobuf(type, bytes, 0, new PartCount())).toEqual(message);
-      const json = Buffer.from(new JsonEncoder().encode(type, message));
+      const json = Buffer.concat(new JsonEncoder().encode(type, message));
       const scanner = new JsonScanner();
       expect([
         scanner.endOfObject(json.subarray(0, json.length >> 1)),
@@ -71,6 +75,31 @@ describe.each(TYPES)('%s', (name, type) => {
     };
     fc.assert(fc.property(messageOf(type), check), { numRuns: 25 });
   });
+});
+
+it('encodes large messages in pieces, whatever lies on their boundaries', () => {
+  const size = fc.oneof(fc.nat(40_000), fc.integer({ min: 65_500, max: 65_540 }));
+  const json = new JsonEncoder();
+  const check = (sizes: number[]): void => {
+    const events = sizes.map((length, i) => {
+      const kv = { key: Buffer.of(i), value: Buffer.alloc(length, `value ${i}`) };
+      return { kv: { ...kv, createRevision: 0, modRevision: 1, version: 0, lease: 0n } };
+    });
+    const message = { events: [...events, ...events] };
+    const text = Buffer.concat(json.encode(m.watchResponse, message)).toString();
+    const bytes = encode(m.watchResponse, message);
+    expect(bytes.readUInt32BE(1)).toBe(bytes.length - 5);
+    for (const decoded of [
+      decodeProtobuf(m.watchResponse, bytes, 5, new PartCount()),
+      decodeJson(m.watchResponse, text, new PartCount()),
+    ]) {
+      const isSame = (decoded.events as typeof events).map(({ kv }, i) =>
+        kv.value.equals(message.events[i]!.kv.value),
+      );
+      expect(isSame).toEqual(message.events.map(() => true));
+    }
+  };
+  fc.assert(fc.property(fc.array(size, { maxLength: 6 }), check), { numRuns: 25 });
 });
 
 it('gives each field the number that etcd gives it', () => {
@@ -90,7 +119,7 @@ it('gives each field the number that etcd gives it', () => {
 
 it('decodes damaged input or refuses it with an EtcdError', () => {
   const check = (message: Message, damage: [number, number][]): void => {
-    const bytes = Buffer.from(encoder.encode(m.txnRequest, message));
+    const bytes = encode(m.txnRequest, message);
     for (const [at, byte] of damage) bytes[at % bytes.length] = byte;
     try {
       decodeProtobuf(m.txnRequest, bytes, 5, new PartCount());
@@ -104,7 +133,7 @@ it('decodes damaged input or refuses it with an EtcdError', () => {
 it('refuses deep nesting', () => {
   let txn: object = {};
   for (let i = 0; i < 100; i++) txn = { success: [{ requestTxn: txn }] };
-  const bytes = encoder.encode(m.txnRequest, txn);
+  const bytes = encode(m.txnRequest, txn);
   expect(() => decodeProtobuf(m.txnRequest, bytes, 5, new PartCount())).toThrow(
     'too many operations',
   );
@@ -119,7 +148,7 @@ it('encodes an event once for all watchers', () => {
     },
   };
   const [first, second] = [1n, 1n].map((watchId) =>
-    Buffer.from(encoder.encode(m.watchResponse, { watchId, events: [event] })),
+    encode(m.watchResponse, { watchId, events: [event] }),
   );
   expect([reads, second]).toEqual([1, first]);
 });

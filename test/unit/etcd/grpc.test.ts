@@ -1,6 +1,7 @@
 /** Tests the life of gRPC calls: statuses, deadlines, cancellation, backpressure and draining. */
 import { once } from 'node:events';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { ResponseMemory } from '../../../sql/coord/keys/response-memory.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { EtcdCall, ResponseStream, WatchResponse } from '../../../src/app/etcd/etcd-api.ts';
 import { EtcdError } from '../../../src/app/etcd/etcd-error.ts';
@@ -21,6 +22,9 @@ beforeEach(async () => {
 afterEach(async () => {
   await wire.close();
   await until('all calls to end', () => wire.local.counters.etcdCallsOpenNow === 0);
+  expect(wire.memory.streams.bytes + wire.memory.calls.bytes).toBeLessThanOrEqual(
+    wire.memory.outputBytes,
+  );
   expect([wire.errors, wire.local.counters.etcdWatchersNow]).toEqual([[], 0]);
 });
 
@@ -175,7 +179,7 @@ it('limits the memory of requests that are being handled', async () => {
     txn: () => new Promise((_, reject) => waiting.push(() => reject(new KvError('cancelled', '')))),
   };
   const manyEmptyOperations = grpcFrame(Buffer.alloc(32_000, Buffer.from([0x12, 0])));
-  const results = Array.from({ length: 33 }, () => {
+  const results = Array.from({ length: 7 }, () => {
     const stream = client.open('KV/Txn');
     stream.raw.end(manyEmptyOperations);
     return stream.result;
@@ -184,8 +188,28 @@ it('limits the memory of requests that are being handled', async () => {
     status: 8,
     message: 'etcdserver: too many requests',
   });
-  await until('the other calls', () => waiting.length === 32);
+  await until('the other calls', () => waiting.length === 6);
   for (const finish of waiting) finish();
+});
+
+it('charges unread output, and closes a stalled connection only while memory is short', async () => {
+  const opened = serveWatches();
+  const stream = await openWatch();
+  stream.raw.pause();
+  opened[0]!.responses.send({ header, watchId: 1n, cancelReason: 'x'.repeat(30_000_000) });
+  expect(wire.budget.heldBytes).toBeGreaterThan(30_000_000);
+  // The check that ends this call also sees the stall.
+  const expiring = await openWatch({ 'grpc-timeout': '9S' });
+  wire.skewMs = 10_000;
+  expect(await expiring.result).toMatchObject({ status: 4 });
+  expect(opened[0]!.signal.aborted).toBe(false);
+
+  const waiter = new ResponseMemory(wire.memory, 0);
+  expect(waiter.growTo(30_000_000)).toBe(false);
+  const aborted = once(opened[0]!.signal, 'abort');
+  expect(await waiter.wait()).toBe(true);
+  waiter.clear();
+  await aborted;
 });
 
 it('closes a connection that does not log in, and keeps one that did', async () => {

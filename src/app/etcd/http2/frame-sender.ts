@@ -3,7 +3,6 @@
  * Data that the peer's flow control windows or the socket cannot take waits in a queue of its stream, and the waiting
  * streams take turns. While the socket is congested, nothing is read, so unread replies cannot accumulate.
  */
-import { ByteQueue } from '../../../base/collections/byte-queue.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
 import {
   DEFAULT_WINDOW_BYTES,
@@ -14,6 +13,7 @@ import {
   Http2Error,
   WINDOW_BYTES_MAX,
 } from './frames.ts';
+import { OutputQueue } from './output-queue.ts';
 
 /** Output of this size is written without waiting for the end of the iteration. */
 const WRITE_BYTES = 128 * 1024;
@@ -31,7 +31,7 @@ export interface Outgoing {
   readonly id: number;
   /** The stream's window minus the peer's initial window size, which can change at any time. */
   sendCredit: number;
-  queue: ByteQueue | undefined;
+  queue: OutputQueue | undefined;
   /** The header block that ends the stream once its queue is empty. */
   trailers: Uint8Array | undefined;
   onQueueEmpty(): void;
@@ -41,11 +41,12 @@ export interface Outgoing {
 export interface FlushScheduler {
   /** Calls `flush` before the end of this event-loop iteration. */
   flushLater(sender: FrameSender): void;
-  /** Reports output that has to wait in memory. */
+  /** Reports memory that was allocated for output. */
   onQueued(bytes: number): void;
 }
 
 export class FrameSender {
+  sentBytes = 0;
   readonly #socket: StreamSocket;
   readonly #scheduler: FlushScheduler;
   #output = EMPTY;
@@ -69,7 +70,9 @@ export class FrameSender {
 
   get unsentBytes(): number {
     let bytes =
-      this.#length + this.#socket.bufferedBytes() + this.#queued.size * STREAM_OVERHEAD_BYTES;
+      this.#output.length +
+      this.#socket.bufferedBytes() +
+      this.#queued.size * STREAM_OVERHEAD_BYTES;
     for (const { queue } of this.#queued) bytes += queue?.allocatedBytes ?? 0;
     return bytes;
   }
@@ -105,18 +108,23 @@ export class FrameSender {
     this.frame(FRAME.HEADERS, FLAG.END_HEADERS | flags, id, payload);
   }
 
-  /** Copies and sends `bytes`. Returns false if the caller should wait for `onQueueEmpty`. */
-  data(stream: Outgoing, bytes: Uint8Array): boolean {
+  /**
+   * Sends a copy of one buffer, or pieces that never change. Returns false if the caller should wait for
+   * `onQueueEmpty`.
+   */
+  data(stream: Outgoing, bytes: Uint8Array | readonly Uint8Array[]): boolean {
     const isNext = stream.queue === undefined && this.#ready.size === 0;
-    if (isNext && bytes.length <= this.#roomFor(stream)) {
+    if (isNext && bytes instanceof Uint8Array && bytes.length <= this.#roomFor(stream)) {
       this.#dataFrame(stream, bytes);
       return true;
     }
-    const queue = (stream.queue ??= new ByteQueue());
-    queue.append(bytes);
+    const queue = (stream.queue ??= new OutputQueue());
+    const before = queue.allocatedBytes;
+    for (const piece of bytes instanceof Uint8Array ? [Buffer.from(bytes)] : bytes)
+      queue.push(piece);
     this.#queued.add(stream);
     this.#ready.add(stream);
-    this.#scheduler.onQueued(bytes.length + STREAM_OVERHEAD_BYTES);
+    this.#scheduler.onQueued(queue.allocatedBytes - before + STREAM_OVERHEAD_BYTES);
     this.#flushLater();
     return queue.length < STREAM_QUEUE_BYTES;
   }
@@ -191,9 +199,7 @@ export class FrameSender {
       const { queue, trailers } = stream;
       const room = this.#roomFor(stream);
       if (queue === undefined || room <= 0) continue;
-      const bytes = queue.peek().subarray(0, room);
-      this.#dataFrame(stream, bytes);
-      queue.skip(bytes.length);
+      this.#dataFrame(stream, queue.take(room));
       if (queue.length > 0) {
         this.#ready.add(stream);
         continue;
@@ -220,6 +226,7 @@ export class FrameSender {
     const grown = Buffer.allocUnsafe(size);
     if (usedBytes > 0) this.#output.copy(grown, 0, 0, usedBytes);
     this.#output = grown;
+    this.#scheduler.onQueued(size);
   }
 
   #write(): void {
@@ -228,6 +235,7 @@ export class FrameSender {
     this.#output = EMPTY;
     this.#length = 0;
     this.#lastWriteBytes = bytes.length;
+    this.sentBytes += bytes.length;
     if (this.#socket.write(bytes) || this.#isCongested) return;
     this.#isCongested = true;
     this.#socket.pause();

@@ -3,6 +3,7 @@
  * are ignored. This file reads the client's frames. A violation of the protocol or of a limit ends the connection with
  * GOAWAY, or only the stream if the other streams are not affected.
  */
+import { ByteQueue } from '../../../base/collections/byte-queue.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { HttpConnection } from '../../../base/env/http.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
@@ -30,7 +31,8 @@ import { Http2Stream, STREAM_WINDOW_BYTES } from './http2-stream.ts';
 export const STREAMS_MAX = 10_000;
 /** The connection's window is replenished at once. The windows of the streams provide the backpressure. */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
-const HEADER_FRAMES_MAX = 8;
+/** The other frames of a header block are limited by its size. */
+const EMPTY_HEADER_FRAMES_MAX = 8;
 /**
  * Limit on the frames that carry no request, such as PING and RST_STREAM, between two calls of `resetFloodCount`. It
  * lets a client cancel all its streams at once.
@@ -52,7 +54,8 @@ export interface Http2Host extends FlushScheduler {
 interface PartialHeaders {
   readonly id: number;
   readonly flags: number;
-  readonly fragments: Buffer[];
+  readonly block: ByteQueue;
+  emptyFrames: number;
 }
 
 export class Http2Connection implements HttpConnection, StreamOwner {
@@ -89,6 +92,15 @@ export class Http2Connection implements HttpConnection, StreamOwner {
 
   get unsentBytes(): number {
     return this.sender.unsentBytes;
+  }
+
+  get sentBytes(): number {
+    return this.sender.sentBytes;
+  }
+
+  /** The memory of a frame and a header block that have not arrived completely. */
+  get unparsedBytes(): number {
+    return this.#rest.length + (this.#partial?.block.allocatedBytes ?? 0);
   }
 
   onData(bytes: Buffer): void {
@@ -176,7 +188,8 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     } else if (type === FRAME.HEADERS) {
       const block = contentOf(payload, flags, (flags & FLAG.PRIORITY) === 0 ? 0 : PRIORITY_BYTES);
       if ((flags & FLAG.END_HEADERS) !== 0) this.#onHeaders(id, flags, block);
-      else this.#partial = { id, flags, fragments: [Buffer.from(block)] };
+      else
+        (this.#partial = { id, flags, block: new ByteQueue(), emptyFrames: 0 }).block.append(block);
     } else if (type === FRAME.DATA) {
       this.#onDataFrame(id, flags, payload);
     } else if (type === FRAME.WINDOW_UPDATE) {
@@ -191,14 +204,14 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     if (type !== FRAME.CONTINUATION || partial?.id !== id) {
       throw violation('the frames of a header block must be consecutive');
     }
-    const { fragments } = partial;
-    fragments.push(Buffer.from(payload));
-    const bytes = fragments.reduce((sum, { length }) => sum + length, 0);
-    if (fragments.length > HEADER_FRAMES_MAX || bytes > 2 * HEADER_LIST_BYTES_MAX)
+    const { block } = partial;
+    block.append(payload);
+    if (payload.length === 0) partial.emptyFrames++;
+    if (partial.emptyFrames > EMPTY_HEADER_FRAMES_MAX || block.length > 2 * HEADER_LIST_BYTES_MAX)
       throw headersTooLarge();
     if ((flags & FLAG.END_HEADERS) === 0) return;
     this.#partial = undefined;
-    this.#onHeaders(id, partial.flags, Buffer.concat(fragments));
+    this.#onHeaders(id, partial.flags, block.peek());
   }
 
   #onHeaders(id: number, flags: number, block: Buffer): void {

@@ -1,9 +1,9 @@
 /** One request and its response on an HTTP/2 connection. Once the stream is closed, its methods do nothing. */
-import type { ByteQueue } from '../../../base/collections/byte-queue.ts';
 import type { ExchangeHandler } from '../../../base/env/http.ts';
 import type { FrameSender, Outgoing } from './frame-sender.ts';
 import type { ErrorCode } from './frames.ts';
 import { ERROR_CODE, FRAME } from './frames.ts';
+import type { OutputQueue } from './output-queue.ts';
 
 /** How much a client may send on a stream whose handler has stopped reading. */
 export const STREAM_WINDOW_BYTES = 256 * 1024;
@@ -18,7 +18,7 @@ export class Http2Stream implements Outgoing {
   readonly id: number;
   handler: ExchangeHandler | undefined = undefined;
   sendCredit = 0;
-  queue: ByteQueue | undefined = undefined;
+  queue: OutputQueue | undefined = undefined;
   trailers: Uint8Array | undefined = undefined;
   readonly #owner: StreamOwner;
   /** Received bytes for which no WINDOW_UPDATE was sent yet. */
@@ -37,8 +37,11 @@ export class Http2Stream implements Outgoing {
     if (!this.#hasResponseEnded) this.#owner.sender.headers(this.id, block);
   }
 
-  /** Copies and sends `bytes`. Returns false if the caller should wait for the handler's `onDrain`. */
-  sendData(bytes: Uint8Array): boolean {
+  /**
+   * Sends a copy of one buffer, or pieces that never change. Returns false if the caller should wait for the handler's
+   * `onDrain`.
+   */
+  sendData(bytes: Uint8Array | readonly Uint8Array[]): boolean {
     if (this.#hasResponseEnded) return true;
     this.#owner.onResponseData();
     return this.#owner.sender.data(this, bytes);

@@ -2,16 +2,20 @@
  * Encodes and decodes messages as etcd's JSON gateway spells them: bytes in Base64, 64-bit integers as strings, enums
  * by name, and default values omitted. A request may also give an integer or an enum as a number.
  */
+import { asBuffer } from '../../../base/bytes.ts';
 import type { Field, Message, MessageType, PartCount } from './message-type.ts';
 import { NESTING_MAX, PARTS_MAX, isDefault, malformed, tooManyParts } from './message-type.ts';
 
 const QUOTE = 0x22;
+const COMMA = 0x2c;
 const OPEN_BRACKET = 0x5b;
 const BACKSLASH = 0x5c;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
-/** Bounds what `JSON.parse` allocates, which happens before the parts of the request are counted. */
+/** These bound what `JSON.parse` allocates, which happens before the parts of the request are counted. */
 const CONTAINERS_MAX = 4 * PARTS_MAX;
+const COMMAS_MAX = 8 * PARTS_MAX;
+const PIECE_CHARS = 64 * 1024;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs;
 
 /** Finds the end of each JSON object in a request body, which may arrive in any pieces. */
@@ -19,6 +23,7 @@ export class JsonScanner {
   #at = 0;
   #depth = 0;
   #containerCount = 0;
+  #commaCount = 0;
   #isInString = false;
 
   /** False if only white space has arrived since the last object. */
@@ -43,11 +48,13 @@ export class JsonScanner {
         if (byte > 0x20) throw malformed('it is not a JSON object');
       } else if (byte === OPEN_BRACKET) {
         if (++this.#containerCount > CONTAINERS_MAX) throw tooManyParts();
+      } else if (byte === COMMA) {
+        if (++this.#commaCount > COMMAS_MAX) throw tooManyParts();
       } else if (byte === QUOTE) {
         this.#isInString = true;
       } else if (byte === CLOSE_BRACE && --this.#depth === 0) {
         const end = this.#at;
-        this.#at = this.#containerCount = 0;
+        this.#at = this.#containerCount = this.#commaCount = 0;
         return end;
       }
     }
@@ -142,48 +149,75 @@ function invalidValue({ json, kind, isRepeated }: Field): Error {
   );
 }
 
+/** Encodes a message as pieces outside the heap, because one long string would be copied several times. */
 export class JsonEncoder {
   readonly #shared = new WeakMap<object, string>();
+  #pieces: Buffer[] = [];
+  #text = '';
 
-  /** `header` replaces the message's own header. */
-  encode({ fields }: MessageType, message: object, header?: object): string {
-    let text = '';
+  /** `header` replaces the message's own header. The message is enclosed in `prefix` and `suffix`. */
+  encode(type: MessageType, message: object, header?: object, prefix = '', suffix = ''): Buffer[] {
+    this.#text = prefix;
+    try {
+      this.#message(type, message as Message, header);
+      this.#pieces.push(Buffer.from(this.#text + suffix));
+      return this.#pieces;
+    } finally {
+      this.#pieces = [];
+      this.#text = '';
+    }
+  }
+
+  #message({ fields }: MessageType, message: Message, header?: object): void {
+    let separator = '{';
     for (const field of fields) {
-      const value =
-        field.isHeader && header !== undefined ? header : (message as Message)[field.property];
-      const encoded = this.#field(field, value);
-      if (encoded !== undefined) text += `${text === '' ? '' : ','}"${field.json}":${encoded}`;
+      const value = field.isHeader && header !== undefined ? header : message[field.property];
+      const elements = field.isRepeated ? ((value ?? []) as readonly unknown[]) : undefined;
+      if (elements === undefined ? isDefault(field, value) : elements.length === 0) continue;
+      this.#text += `${separator}"${field.json}":`;
+      separator = ',';
+      if (elements === undefined) this.#value(field, value);
+      else this.#list(field, elements);
     }
-    return `{${text}}`;
+    this.#text += separator === '{' ? '{}' : '}';
   }
 
-  #field(field: Field, value: unknown): string | undefined {
-    if (!field.isRepeated) return isDefault(field, value) ? undefined : this.#value(field, value);
-    const elements = (value ?? []) as readonly unknown[];
-    if (elements.length === 0) return undefined;
-    return `[${elements.map((element) => this.#value(field, element)).join(',')}]`;
-  }
-
-  #value(field: Field, value: unknown): string {
-    switch (field.kind) {
-      case 'message':
-        return this.#nested(field.type, value as object);
-      case 'bytes': {
-        const { buffer, byteOffset, length } = value as Uint8Array;
-        return `"${Buffer.from(buffer, byteOffset, length).toString('base64')}"`;
-      }
-      case 'int':
-      case 'bigint':
-        return `"${value as number | bigint}"`;
-      default:
-        return JSON.stringify(value);
+  #list(field: Field, elements: readonly unknown[]): void {
+    let separator = '[';
+    for (const element of elements) {
+      this.#text += separator;
+      separator = ',';
+      this.#value(field, element);
+      if (this.#text.length < PIECE_CHARS) continue;
+      this.#pieces.push(Buffer.from(this.#text));
+      this.#text = '';
     }
+    this.#text += ']';
   }
 
-  #nested(type: MessageType, message: object): string {
-    if (!type.isShared) return this.encode(type, message);
+  #value(field: Field, value: unknown): void {
+    if (field.kind === 'message') this.#nested(field.type, value as Message);
+    else if (field.kind === 'bytes')
+      this.#text += `"${asBuffer(value as Uint8Array).toString('base64')}"`;
+    else if (field.kind === 'int' || field.kind === 'bigint')
+      this.#text += `"${value as number | bigint}"`;
+    else this.#text += JSON.stringify(value);
+  }
+
+  /** A shared message has no lists, so its text stays in one piece. */
+  #nested(type: MessageType, message: Message): void {
+    if (!type.isShared) {
+      this.#message(type, message);
+      return;
+    }
+    const before = this.#text;
     let text = this.#shared.get(message);
-    if (text === undefined) this.#shared.set(message, (text = this.encode(type, message)));
-    return text;
+    if (text === undefined) {
+      this.#text = '';
+      this.#message(type, message);
+      text = this.#text;
+      if (text.length < PIECE_CHARS) this.#shared.set(message, text);
+    }
+    this.#text = before + text;
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Encodes messages in protobuf's binary format, with gRPC's prefix. It writes backward from the end of its buffer, so
- * that the length of a nested message is known when its turn comes.
+ * that the length of a nested message is known when its turn comes. A large message becomes several pieces, and a
+ * large value is a piece of its own.
  */
 import type { Field, Message, MessageType } from './message-type.ts';
 import { isDefault } from './message-type.ts';
@@ -12,28 +13,36 @@ const BUFFER_BYTES = 64 * 1024;
 const VARINT_BYTES_MAX = 10;
 
 export class ProtobufEncoder {
-  readonly #usual: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
-  #buffer = this.#usual;
+  readonly #buffer: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   /** The offset of the first byte that is written. */
   #at = 0;
+  /** The pieces that follow the buffer, last one first, and their total size. */
+  #full: Uint8Array[] = [];
+  #fullBytes = 0;
   readonly #varintBytes = new Uint8Array(VARINT_BYTES_MAX);
   readonly #shared = new WeakMap<object, Uint8Array>();
   /** A header that is used twice in a row is cached too. */
   #lastHeader: object | undefined;
 
-  /** `header` replaces the message's own header, and must never change. The result is valid until the next call. */
-  encode(type: MessageType, message: object, header?: object): Buffer {
-    this.#buffer = this.#usual;
+  /**
+   * `header` replaces the message's own header, and must never change. A single buffer is valid until the next call. A
+   * list of pieces stays valid.
+   */
+  encode(type: MessageType, message: object, header?: object): Buffer | Uint8Array[] {
     this.#at = BUFFER_BYTES;
-    this.#fields(type, message as Message, header);
-    this.#lastHeader = header;
-    const length = this.#length();
-    this.#reserve(GRPC_PREFIX_BYTES);
-    const buffer = this.#buffer;
-    this.#buffer = this.#usual;
-    buffer[this.#at] = 0;
-    buffer.writeUInt32BE(length, this.#at + 1);
-    return buffer.subarray(this.#at);
+    try {
+      this.#fields(type, message as Message, header);
+      this.#lastHeader = header;
+      const length = this.#length();
+      this.#reserve(GRPC_PREFIX_BYTES);
+      const first = this.#buffer.subarray(this.#at);
+      first[0] = 0;
+      first.writeUInt32BE(length, 1);
+      return this.#full.length === 0 ? first : [Buffer.from(first), ...this.#full.reverse()];
+    } finally {
+      if (this.#full.length > 0) this.#full = [];
+      this.#fullBytes = 0;
+    }
   }
 
   #fields({ fields }: MessageType, message: Message, header: object | undefined): void {
@@ -91,12 +100,17 @@ export class ProtobufEncoder {
     }
     const before = this.#length();
     this.#fields(type, message, undefined);
-    if (!isShared) return;
     const end = this.#at + this.#length() - before;
+    if (!isShared || end > BUFFER_BYTES) return;
     this.#shared.set(message, Buffer.from(this.#buffer.subarray(this.#at, end)));
   }
 
   #bytes(bytes: Uint8Array): void {
+    if (bytes.length > BUFFER_BYTES) {
+      this.#flush();
+      this.#addPiece(bytes);
+      return;
+    }
     this.#reserve(bytes.length);
     this.#buffer.set(bytes, this.#at);
   }
@@ -115,17 +129,21 @@ export class ProtobufEncoder {
   }
 
   #length(): number {
-    return this.#buffer.length - this.#at;
+    return this.#fullBytes + BUFFER_BYTES - this.#at;
   }
 
   #reserve(bytes: number): void {
-    if (bytes > this.#at) {
-      const length = this.#length();
-      const grown = Buffer.allocUnsafeSlow(2 * length + bytes + BUFFER_BYTES);
-      this.#buffer.copy(grown, grown.length - length, this.#at);
-      this.#buffer = grown;
-      this.#at = grown.length - length;
-    }
+    if (bytes > this.#at) this.#flush();
     this.#at -= bytes;
+  }
+
+  #flush(): void {
+    if (this.#at < BUFFER_BYTES) this.#addPiece(Buffer.from(this.#buffer.subarray(this.#at)));
+    this.#at = BUFFER_BYTES;
+  }
+
+  #addPiece(piece: Uint8Array): void {
+    this.#full.push(piece);
+    this.#fullBytes += piece.length;
   }
 }

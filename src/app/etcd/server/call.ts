@@ -3,9 +3,11 @@
  * cancellation. A subclass supplies the encoding.
  *
  * A call counts against the limits until its handler has returned, even if the client has cancelled it. Otherwise a
- * client could start unlimited work by cancelling each call at once.
+ * client could start unlimited work by cancelling each call at once. The same applies to its memory.
  */
 import { NO_ROLE } from '../../../../sql/catalog/roles/roles-descriptor.ts';
+import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
+import { ResponseMemory } from '../../../../sql/coord/keys/response-memory.ts';
 import { ByteQueue } from '../../../base/collections/byte-queue.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { ExchangeHandler } from '../../../base/env/http.ts';
@@ -24,10 +26,19 @@ const OPEN_REQUEST_BYTES_MAX = 2048;
 /** How long a client may take to send the request of a unary call. */
 const RECEIVE_MAX_MS = 60_000;
 /** The estimated memory of one decoded part of a request. */
-const PART_BYTES = 256;
+const PART_BYTES = 512;
+/** The input buffer may be twice as large as a request, and a write encodes its values again. */
+const REQUEST_FACTOR = 3;
+/** The estimated memory of a call, apart from its request and its response. */
+const CALL_BYTES = 4096;
+/** A call is small if its request and its response each need at most this much memory. */
+const SMALL_BYTES = 256 * 1024;
+/** Further calls of a connection do not count as small, so that one client cannot take all that is kept for those. */
+const SMALL_CALLS_MAX = 32;
 
 export interface CallHost {
   readonly env: Env;
+  readonly memory: KeyMemory;
   readonly login: EtcdLogin;
   readonly methods: Methods;
   readonly calls: OpenCalls;
@@ -51,6 +62,7 @@ export abstract class Call
 {
   roleOid = NO_ROLE;
   slot = -1;
+  readonly memory: ResponseMemory;
   readonly client: Client;
   readonly method: Method;
   readonly #host: CallHost;
@@ -63,7 +75,11 @@ export abstract class Call
   #requests: RequestStream<never> | undefined;
   /** The memory of the decoded request that is being handled. */
   #decodedBytes = 0;
+  /** What is charged for the requests. */
   #chargedBytes = 0;
+  /** What is charged for the call itself. */
+  #ownBytes = 0;
+  readonly #smallBytes: number;
   #watcherCount = 0;
   #inputState: 'open' | 'ended' | 'delivered' = 'open';
   /** True while the login or the handler is pending. */
@@ -78,6 +94,8 @@ export abstract class Call
     this.client = client;
     this.method = method;
     this.#options = options;
+    this.#smallBytes = method.isLong || client.callCount < SMALL_CALLS_MAX ? SMALL_BYTES : 0;
+    this.memory = new ResponseMemory(host.memory, this.#smallBytes);
     this.#startMs = host.env.clock.monotonicMs();
   }
 
@@ -104,6 +122,11 @@ export abstract class Call
     const { login } = this.method;
     try {
       host.calls.add(this);
+      const isCharged = this.method.isLong
+        ? host.memory.streams.take(CALL_BYTES, true)
+        : host.memory.takeForCall(CALL_BYTES, true);
+      if (!isCharged) throw etcdError('overloaded');
+      this.#ownBytes = CALL_BYTES;
       if (this.#options.needsLeader && !host.hasLeader()) throw etcdError('noLeader');
       if (login === 'none') return;
       const grant = host.login.admit(this.client, this.#options.token, login === 'renewal');
@@ -234,7 +257,7 @@ export abstract class Call
     if (this.#request !== undefined) throw malformed('this call takes only one request');
     const parts = new PartCount();
     const request = this.decode(bytes, parts);
-    this.#decodedBytes = bytes.length + parts.count * PART_BYTES;
+    this.#decodedBytes = bytes.length * REQUEST_FACTOR + parts.count * PART_BYTES;
     this.#charge();
     if (this.#requests === undefined) {
       this.#request = request;
@@ -259,6 +282,8 @@ export abstract class Call
       this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
     const result = thenMaybe(grant, () => unary(request as never, this));
     this.#then(result, (response) => {
+      // From here on, the response is charged as output.
+      this.memory.clear();
       this.send(response);
       this.end();
     });
@@ -295,9 +320,13 @@ export abstract class Call
   }
 
   #charge(): void {
-    const more = this.#input.allocatedBytes + this.#decodedBytes - this.#chargedBytes;
-    this.#host.calls.charge(more);
-    this.#chargedBytes += more;
+    const { memory } = this.#host;
+    const bytes = this.#input.allocatedBytes + this.#decodedBytes;
+    const more = bytes - this.#chargedBytes;
+    if (more <= 0) memory.calls.giveBack(-more);
+    else if (!memory.takeForCall(more, bytes <= Math.max(this.#smallBytes, CALL_BYTES)))
+      throw etcdError('overloaded');
+    this.#chargedBytes = bytes;
   }
 
   #countWatchers({ created, canceled, events }: Partial<WatchResponse>): void {
@@ -314,6 +343,7 @@ export abstract class Call
   #close(abortsHandler: boolean): void {
     this.#isEnded = true;
     this.#input.skip(this.#input.length);
+    this.memory.close();
     const { counters, scheduler } = this.#host.env;
     counters.etcdWatchersNow -= this.#watcherCount;
     this.#congestion?.resolve();
@@ -325,7 +355,11 @@ export abstract class Call
   }
 
   #release(): void {
-    this.#host.calls.remove(this, this.#chargedBytes);
-    this.#chargedBytes = 0;
+    const { calls, memory } = this.#host;
+    calls.remove(this);
+    this.memory.clear();
+    memory.calls.giveBack(this.#chargedBytes);
+    (this.method.isLong ? memory.streams : memory.calls).giveBack(this.#ownBytes);
+    this.#chargedBytes = this.#ownBytes = 0;
   }
 }

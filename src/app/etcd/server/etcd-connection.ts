@@ -23,6 +23,7 @@ const FIRST_BYTES = 8;
 const TLS_HANDSHAKE = 0x16;
 const NO_SQL =
   'this is the etcd port: connect SQL clients to the port set by --sql-port (7432 by default)';
+const PROGRESS_BYTES = 256 * 1024;
 const EMPTY: Buffer = Buffer.alloc(0);
 
 export interface ConnectionHost extends GatewayHost, FlushScheduler {
@@ -39,6 +40,8 @@ export class EtcdConnection implements SocketHandlers {
   #first = EMPTY;
   #protocol: HttpConnection | undefined;
   #isEnding = false;
+  /** When the client last had no unread output or had read enough of it, and what had been sent by then. */
+  readonly #progress: { atMs: number; sentBytes: number };
 
   constructor(socket: StreamSocket, address: string, host: ConnectionHost) {
     this.#socket = socket;
@@ -51,11 +54,27 @@ export class EtcdConnection implements SocketHandlers {
       grants: new Map(),
     };
     this.openedMs = host.env.clock.monotonicMs();
+    this.#progress = { atMs: this.openedMs, sentBytes: 0 };
     socket.setHandlers(this);
   }
 
   get unsentBytes(): number {
     return this.#protocol?.unsentBytes ?? 0;
+  }
+
+  get unparsedBytes(): number {
+    return this.#protocol instanceof Http2Connection ? this.#protocol.unparsedBytes : 0;
+  }
+
+  /** Returns for how long the client has hardly read its output. Call it regularly. */
+  measureStall(nowMs: number): number {
+    const progress = this.#progress;
+    const sentBytes = this.#protocol?.sentBytes ?? 0;
+    if (this.unsentBytes === 0 || sentBytes - progress.sentBytes >= PROGRESS_BYTES) {
+      progress.atMs = nowMs;
+      progress.sentBytes = sentBytes;
+    }
+    return nowMs - progress.atMs;
   }
 
   onData(bytes: Buffer): void {
@@ -142,6 +161,7 @@ export class EtcdConnection implements SocketHandlers {
     const early: Buffer[] = [];
     this.#protocol = {
       unsentBytes: 0,
+      sentBytes: 0,
       onData: (bytes) => void early.push(bytes),
       onDrain: () => undefined,
       onEnd: () => this.#end(),

@@ -3,6 +3,7 @@
  * calls and connections, and runs only while there are any.
  */
 import { createHash } from 'node:crypto';
+import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import { firstOfLargestGroup } from '../../../base/collections/first-of-largest-group.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import type { ServeHttp1 } from '../../../base/env/http.ts';
@@ -10,6 +11,7 @@ import type { ListenAddress, Listener, Sockets, StreamSocket } from '../../../ba
 import { noteRefusal } from '../../pgwire/login/refusals.ts';
 import type { EtcdApi } from '../etcd-api.ts';
 import type { FrameSender } from '../http2/frame-sender.ts';
+import { ConnectionBuffers } from './connection-buffers.ts';
 import type { ConnectionHost } from './etcd-connection.ts';
 import { EtcdConnection } from './etcd-connection.ts';
 import type { EtcdLoginOptions } from './etcd-login.ts';
@@ -22,13 +24,15 @@ const CONNECTIONS_MAX = 8192;
 const ANONYMOUS_CONNECTIONS_MAX = 2048;
 /** A connection that has not logged in is drained after this time, and destroyed after twice this time. */
 const LOGIN_MAX_MS = 20_000;
-const UNSENT_BYTES_MAX = 256 * 1024 * 1024;
+/** The estimated memory of a connection, apart from its buffers. */
+const CONNECTION_BYTES = 12 * 1024;
 const CHECK_MS = 250;
 const DRAIN_POLL_MS = 10;
 
 export interface EtcdServerOptions {
   readonly env: Env;
   readonly api: EtcdApi;
+  readonly memory: KeyMemory;
   readonly login: EtcdLoginOptions;
   readonly members: Services['members'];
   readonly serveHttp1: ServeHttp1;
@@ -44,26 +48,34 @@ export class EtcdServer {
   readonly #env: Env;
   readonly #host: ConnectionHost;
   readonly #calls: OpenCalls;
+  readonly #buffers: ConnectionBuffers;
   readonly #listeners: Listener[] = [];
   readonly #connections = new Set<EtcdConnection>();
   /** Contains every connection that has not logged in, and those that have since the last check. */
   readonly #anonymous = new Set<EtcdConnection>();
   #unflushed: FrameSender[] = [];
-  /** Output that was queued since the total was last measured. */
-  #queuedBytes = 0;
   #timer: Timer | undefined;
   #isClosing = false;
 
   constructor(options: EtcdServerOptions) {
-    const { env, api, members, serveHttp1, isReady, hasLeader, isOwnName } = options;
+    const { env, api, memory, members, serveHttp1, isReady, hasLeader, isOwnName } = options;
     const login = new EtcdLogin(options.login);
     const clusterId = createHash('sha256').update(options.clusterId).digest().readUIntBE(0, 6);
     let header = { clusterId, memberId: options.nodeId, revision: 0, raftTerm: RAFT_TERM };
     const refusals = { env, wrongTries: options.login.host.mistakes };
     this.#env = env;
     this.#calls = new OpenCalls(env.counters);
+    this.#buffers = new ConnectionBuffers(env, memory, {
+      connections: this.#connections,
+      close: (connection) => {
+        const reason = 'the client does not read its responses fast enough';
+        this.#host.onRefused(connection.client.address, reason);
+        connection.destroy();
+      },
+    });
     this.#host = {
       env,
+      memory,
       login,
       methods: new Methods({ api, login, members }),
       calls: this.#calls,
@@ -76,14 +88,11 @@ export class EtcdServer {
       flushLater: (sender) => {
         if (this.#unflushed.push(sender) === 1) env.scheduler.deferLast(() => this.flush());
       },
-      onQueued: (bytes) => {
-        this.#queuedBytes += bytes;
-        if (this.#queuedBytes > UNSENT_BYTES_MAX / 16) this.#limitUnsentBytes();
-      },
+      onQueued: (bytes) => this.#buffers.add(bytes),
       onRefused: (address, reason) =>
         noteRefusal(refusals, { address, user: undefined, reason, by: 'etcd' }),
       onClosed: (connection) => {
-        this.#connections.delete(connection);
+        if (this.#connections.delete(connection)) memory.connections.giveBack(CONNECTION_BYTES);
         this.#anonymous.delete(connection);
         env.counters.etcdConnectionsNow = this.#connections.size;
       },
@@ -102,10 +111,16 @@ export class EtcdServer {
   }
 
   accept(socket: StreamSocket): void {
-    const isFull = this.#connections.size >= CONNECTIONS_MAX;
+    const pool = this.#host.memory.connections;
+    const countMax = Math.min(CONNECTIONS_MAX, Math.floor(pool.bytesMax / CONNECTION_BYTES));
+    const isFull = this.#connections.size >= countMax;
     if (isFull || this.#anonymous.size >= ANONYMOUS_CONNECTIONS_MAX) this.#dropAnonymous(isFull);
     const connection = new EtcdConnection(socket, socket.address ?? '', this.#host);
-    if (this.#isClosing || this.#connections.size >= CONNECTIONS_MAX) {
+    if (
+      this.#isClosing ||
+      this.#connections.size >= countMax ||
+      !pool.take(CONNECTION_BYTES, true)
+    ) {
       if (!this.#isClosing) this.#host.onRefused(connection.client.address, 'too many connections');
       connection.destroy();
       return;
@@ -160,7 +175,7 @@ export class EtcdServer {
       else if (ageMs > LOGIN_MAX_MS) connection.drain();
     }
     for (const connection of this.#connections) connection.resetFloodCount();
-    this.#limitUnsentBytes();
+    this.#buffers.check(nowMs);
     this.#timer =
       this.#connections.size === 0 ? undefined : scheduler.after(CHECK_MS, () => this.#check());
   }
@@ -173,26 +188,5 @@ export class EtcdServer {
     this.#forgetAdmitted();
     if (!isFull && this.#anonymous.size < ANONYMOUS_CONNECTIONS_MAX) return;
     firstOfLargestGroup(this.#anonymous, ({ client }) => client.address)?.destroy();
-  }
-
-  /** Closes the connections with the most unread output until the rest is within the limit. */
-  #limitUnsentBytes(): void {
-    this.#queuedBytes = 0;
-    let total = 0;
-    for (const { unsentBytes } of this.#connections) total += unsentBytes;
-    if (total <= UNSENT_BYTES_MAX) return;
-    const sized = [...this.#connections].map((connection) => ({
-      connection,
-      bytes: connection.unsentBytes,
-    }));
-    for (const { connection, bytes } of sized.sort((a, b) => b.bytes - a.bytes)) {
-      if (total <= UNSENT_BYTES_MAX) return;
-      total -= bytes;
-      this.#host.onRefused(
-        connection.client.address,
-        'the client does not read its responses fast enough',
-      );
-      connection.destroy();
-    }
   }
 }

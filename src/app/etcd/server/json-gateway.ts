@@ -125,7 +125,7 @@ class GatewayCall extends Call {
   readonly #exchange: HttpExchange;
   readonly #scanner = new JsonScanner();
   /** The response of a unary call, which is sent together with its length. */
-  #body = '';
+  #body: readonly Uint8Array[] = [];
 
   constructor(
     host: CallHost,
@@ -154,15 +154,17 @@ class GatewayCall extends Call {
   }
 
   protected write(response: Headed, header: object): boolean {
-    const text = encoder().encode(this.method.response, response, header);
-    if (this.method.stream !== undefined) return this.#exchange.write(`{"result":${text}}\n`);
-    this.#body = text;
+    const { response: type, stream } = this.method;
+    if (stream !== undefined)
+      return this.#exchange.write(encoder().encode(type, response, header, '{"result":', '}\n'));
+    this.#body = encoder().encode(type, response, header);
     return true;
   }
 
   protected finish(error: EtcdError | undefined): void {
     if (error === undefined) {
       this.#exchange.end(200, this.#body);
+      this.#body = [];
       return;
     }
     const body = this.method.stream === undefined ? errorBody(error) : streamErrorBody(error);

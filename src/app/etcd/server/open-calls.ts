@@ -1,4 +1,4 @@
-/** The calls in progress on a node, and the limits on their number and memory. A refused call has had no effect. */
+/** The calls in progress on a node, and the limits on their number. A refused call has had no effect. */
 import type { Counters } from '../../../base/counters.ts';
 import { STREAMS_MAX } from '../http2/http2-connection.ts';
 import { etcdError } from './errors.ts';
@@ -8,7 +8,6 @@ import type { Method } from './methods.ts';
 const CALLS_MAX = 100_000;
 /** Limit on the calls that need no login, on a connection that has not logged in. */
 const ANONYMOUS_CALLS_MAX = 8;
-const REQUESTS_BYTES_MAX = 128 * 1024 * 1024;
 
 export interface OpenCall {
   /** The position in the list of open calls, or -1. */
@@ -23,7 +22,6 @@ export interface OpenCall {
 export class OpenCalls {
   readonly #counters: Counters;
   readonly #calls: OpenCall[] = [];
-  #requestBytes = 0;
   #isDraining = false;
 
   constructor(counters: Counters) {
@@ -47,14 +45,7 @@ export class OpenCalls {
     this.#counters.etcdCallsOpenNow++;
   }
 
-  /** Accounts for more memory of requests, or for less if `bytes` is negative. */
-  charge(bytes: number): void {
-    if (bytes > 0 && this.#requestBytes + bytes > REQUESTS_BYTES_MAX) throw etcdError('overloaded');
-    this.#requestBytes += bytes;
-  }
-
-  remove(call: OpenCall, chargedBytes: number): void {
-    this.#requestBytes -= chargedBytes;
+  remove(call: OpenCall): void {
     if (call.slot < 0) return;
     const last = this.#calls.pop();
     if (last !== undefined && last !== call) {

@@ -11,20 +11,39 @@ import type {
   RangeRequest,
   RequestOp,
 } from '../../../../sql/coord/keys/key-requests.ts';
-import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
+import { copyOf, NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { EtcdError } from '../etcd-error.ts';
 import type { Caller, KeyStore, StoreHost } from './store-host.ts';
 
-/** The candidates at one snapshot, the winner first. */
-export interface Queue {
+export interface Snapshot {
   readonly store: KeyStore;
-  readonly kvs: readonly KeyValue[];
   readonly revision: number;
   readonly ts: Timestamp;
 }
+
+/** The candidates at one snapshot, the winner first. */
+interface Queue {
+  readonly snapshot: Snapshot;
+  readonly kvs: readonly KeyValue[];
+}
+
+/** What a call keeps of a candidate while it waits. */
+export type Candidate = Pick<KeyValue, 'key' | 'createRevision'>;
+
+interface Place {
+  readonly snapshot: Snapshot;
+  /** 0 for the winner. */
+  readonly place: number;
+  readonly own: Candidate;
+  /** The second candidate ahead, or else the winner. */
+  readonly ahead: Candidate;
+}
+
+type Visit = (changes: readonly KeyChange[]) => MaybePromise<boolean>;
 
 export interface Turn {
   readonly revision: number;
@@ -76,10 +95,10 @@ export class Candidates {
     return this.#host.call(this.#caller, 'r', async (store) => {
       const [{ kvs, header }, ts] = await store.reads.rangeAt(
         request,
-        this.#caller.signal,
+        this.#caller,
         asOf as Timestamp | undefined,
       );
-      return { store, kvs, revision: header.revision, ts };
+      return { snapshot: { store, revision: header.revision, ts }, kvs };
     });
   }
 
@@ -89,15 +108,11 @@ export class Candidates {
    */
   async waitForTurn(key: Uint8Array, joinedAt: number | undefined): Promise<Turn> {
     for (let asOf = joinedAt; ;) {
-      const queue = await this.read('all keys', asOf);
-      const place = queue.kvs.findIndex((kv) => isSame(kv.key, key));
-      const own = queue.kvs[place];
-      if (own === undefined) throw new EtcdError('UNKNOWN', 'mutex: session is expired');
+      const { snapshot, place, own, ahead } = await this.#findPlace(key, asOf);
       const { createRevision } = own;
-      const ahead = queue.kvs[Math.max(place - 2, 0)];
-      if (ahead === undefined || place === 0) return { revision: queue.revision, createRevision };
+      if (place === 0) return { revision: snapshot.revision, createRevision };
       let revision: number | undefined;
-      await this.follow(queue, place === 1 ? undefined : ahead.key, (changes) => {
+      await this.follow(snapshot, place === 1 ? undefined : ahead.key, (changes) => {
         if (changes.some((change) => ends(change, own))) return false;
         revision = changes.find((change) => ends(change, ahead))?.ts;
         return revision === undefined;
@@ -107,15 +122,22 @@ export class Candidates {
     }
   }
 
+  /** The queue is not kept, because the waiters together would need memory that is quadratic in their number. */
+  async #findPlace(key: Uint8Array, asOf: number | undefined): Promise<Place> {
+    const { snapshot, kvs } = await this.read('all keys', asOf);
+    this.#caller.memory?.clear();
+    const place = kvs.findIndex((kv) => isSame(kv.key, key));
+    const [own, ahead] = [kvs[place], kvs[Math.max(place - 2, 0)]];
+    if (own === undefined || ahead === undefined)
+      throw new EtcdError('UNKNOWN', 'mutex: session is expired');
+    return { snapshot, place, own: candidateOf(own), ahead: candidateOf(ahead) };
+  }
+
   /**
    * Passes the changes of `key`, or of all candidates, to `visit` until it returns false. It also returns if it cannot
-   * go on from the queue's snapshot. The caller must then read the queue again.
+   * go on from the snapshot. The caller must then read the queue again.
    */
-  async follow(
-    { store, ts }: Queue,
-    key: Uint8Array | undefined,
-    visit: (changes: readonly KeyChange[]) => MaybePromise<boolean>,
-  ): Promise<void> {
+  async follow({ store, ts }: Snapshot, key: Uint8Array | undefined, visit: Visit): Promise<void> {
     const { signal } = this.#caller;
     const range = key === undefined ? this.#range : { key, rangeEnd: NO_BYTES };
     if (store !== this.#host.lastStore) return;
@@ -123,13 +145,7 @@ export class Candidates {
     const close = (): void => subscription.close();
     signal.addEventListener('abort', close);
     try {
-      while (!signal.aborted) {
-        const { changes, resolved } = await subscription.next();
-        // A part of a large revision could show that the winner has left, but not that the caller has too.
-        if (changes.some((change) => change.ts > resolved)) return;
-        await this.#host.recheck(this.#caller, 'r');
-        if (!(await visit(changes))) return;
-      }
+      while (!signal.aborted) if (!(await this.#visitNext(subscription, visit))) return;
     } catch (error) {
       const isClosed = error instanceof KvError && error.code === 'cancelled';
       if (!isClosed && !isTooOld(error)) throw error;
@@ -139,10 +155,23 @@ export class Candidates {
     }
     if (signal.aborted) throw new KvError('cancelled', 'the call was canceled');
   }
+
+  /** A method of its own lets go of the changes before the next wait. */
+  async #visitNext(subscription: Subscription<KeyChange>, visit: Visit): Promise<boolean> {
+    const { changes, resolved } = await subscription.next();
+    // A part of a large revision could show that the winner has left, but not that the caller has too.
+    if (changes.some((change) => change.ts > resolved)) return false;
+    await this.#host.recheck(this.#caller, 'r');
+    return visit(changes);
+  }
+}
+
+export function candidateOf({ key, createRevision }: KeyValue): Candidate {
+  return { key: copyOf(key), createRevision };
 }
 
 /** Whether the change removes the candidate from the queue. */
-export function ends({ event }: KeyChange, candidate: KeyValue): boolean {
+export function ends({ event }: KeyChange, candidate: Candidate): boolean {
   const { key, createRevision } = event.kv;
   return createRevision !== candidate.createRevision && isSame(key, candidate.key);
 }

@@ -1,12 +1,13 @@
 /** etcd's Lock and Election services. A lock is an election whose candidates have no value. */
-import type { KeyValue, RequestOp } from '../../../../sql/coord/keys/key-requests.ts';
+import type { RequestOp } from '../../../../sql/coord/keys/key-requests.ts';
 import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
 import { abandon } from '../../../base/maybe-promise.ts';
 import type { Headed, LeaderKey, LeaderResponse, ResponseStream } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
-import { candidateKey, Candidates, ends, isCreatedAt, putOf } from './candidates.ts';
+import { candidateKey, Candidates, isCreatedAt, putOf } from './candidates.ts';
 import type { KvService } from './kv-service.ts';
 import type { LeaseService } from './lease-service.ts';
+import { Observer } from './observer.ts';
 import type { Caller, StoreHost } from './store-host.ts';
 
 /** As in etcd, a candidate without a lease gets one with this TTL, which is never renewed. */
@@ -50,7 +51,7 @@ export class ElectionService {
     } catch (error) {
       // If this fails too, the key stays until its lease ends.
       if (succeeded || caller.signal.aborted)
-        abandon(this.unlock(key, { ...caller, signal: this.#host.signal }));
+        abandon(this.unlock(key, { roleOid: caller.roleOid, signal: this.#host.signal }));
       throw error;
     }
   }
@@ -81,40 +82,18 @@ export class ElectionService {
   }
 
   async leader(name: Uint8Array, caller: Caller): Promise<LeaderResponse> {
-    const { kvs, revision } = await new Candidates(this.#host, caller, name).read('winner');
+    const { kvs, snapshot } = await new Candidates(this.#host, caller, name).read('winner');
     const [kv] = kvs;
     if (kv === undefined) throw new EtcdError('UNKNOWN', 'election: no leader');
-    return { header: { revision }, kv };
+    return { header: { revision: snapshot.revision }, kv };
   }
 
-  /** Sends the leader and each of its proclamations, until the call is canceled. */
-  async observe(
+  observe(
     name: Uint8Array,
     responses: ResponseStream<LeaderResponse>,
     caller: Caller,
   ): Promise<never> {
-    const candidates = new Candidates(this.#host, caller, name);
-    let last: KeyValue | undefined;
-    const send = async (kv: KeyValue, revision: number): Promise<void> => {
-      if (last?.modRevision === kv.modRevision && Buffer.compare(last.key, kv.key) === 0) return;
-      last = kv;
-      if (!responses.send({ header: { revision }, kv })) await responses.drained();
-    };
-    for (;;) {
-      const queue = await candidates.read('winner');
-      let [leader] = queue.kvs;
-      if (leader !== undefined) await send(leader, queue.revision);
-      await candidates.follow(queue, leader?.key, async (changes) => {
-        for (const change of changes) {
-          const { kv } = change.event;
-          // The first candidate of an empty queue wins, even if it has already left again.
-          leader ??= kv;
-          if (ends(change, leader)) return false;
-          if (Buffer.compare(kv.key, leader.key) === 0) await send(kv, change.ts);
-        }
-        return true;
-      });
-    }
+    return new Observer(this.#host, responses, caller, name).run();
   }
 }
 

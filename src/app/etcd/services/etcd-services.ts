@@ -1,4 +1,6 @@
 /** Implements etcd's services on one node. It uses no socket, so the simulator can call it directly. */
+import { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
+import type { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
@@ -21,9 +23,12 @@ export interface EtcdServicesPorts {
   readonly sessions: SqlSessionFactory;
   /** The name of the database that has the keys. */
   readonly database: string;
+  /** Defaults to the SQL budget of `sessions`. */
+  readonly budget?: NodeMemory | undefined;
 }
 
 export class EtcdServices implements EtcdApi {
+  readonly memory: KeyMemory;
   readonly #client: KvClient;
   readonly #host: StoreHost;
   readonly #kv: KvService;
@@ -32,12 +37,14 @@ export class EtcdServices implements EtcdApi {
   readonly #watches: WatchRegistry = { streams: new Set(), watchCount: 0 };
   #ticks = 0;
 
-  constructor({ env, sessions, database }: EtcdServicesPorts) {
+  constructor({ env, sessions, database, budget = sessions.memory }: EtcdServicesPorts) {
     const catalog = sessions.keyCatalog(database);
     this.#client = catalog.kv;
+    this.memory = new KeyMemory(budget, env);
     this.#host = new StoreHost({
       env,
       catalog,
+      memory: this.memory,
       database,
       install: () => installExtension(sessions, database),
       onTick: () => this.#onTick(),

@@ -22,6 +22,11 @@ const TTL_MIN_SECONDS = 2;
 const TTL_MAX_SECONDS = 9_000_000_000;
 /** The renewals of one stream run concurrently, up to this many, and are answered in order. */
 const RENEWALS_MAX = 1024;
+const RENEWAL_BYTES = 2048;
+/** The memory of a lease in a listing, with its encoding. */
+const LISTED_LEASE_BYTES = 128;
+/** The memory of one batch of the scan for a listing. */
+const LISTING_BYTES = 200 * 1024;
 
 type LeaseWork<T> = (leases: Leases, owner: LeaseCaller, store: KeyStore) => Promise<T>;
 
@@ -59,7 +64,11 @@ export class LeaseService {
     let answered = Promise.resolve();
     let unanswered = 0;
     let hasFailed = false;
-    const answer = async (renewal: Promise<Headed & LeaseWithTtl>): Promise<void> => {
+    const { calls } = this.#host.memory;
+    const answer = async (
+      renewal: Promise<Headed & LeaseWithTtl>,
+      bytes: number,
+    ): Promise<void> => {
       try {
         if (!hasFailed && !responses.send(await renewal)) await responses.drained();
       } catch (error) {
@@ -67,13 +76,16 @@ export class LeaseService {
         responses.end(error);
       }
       unanswered--;
+      calls.giveBack(bytes);
     };
     return {
       onRequest: ({ id }) => {
         const renewal = this.#renew(id, caller);
         abandon(renewal);
-        answered = answered.then(() => answer(renewal));
-        return ++unanswered < RENEWALS_MAX ? undefined : answered;
+        // Without spare memory, the stream has one renewal at a time.
+        const bytes = calls.take(RENEWAL_BYTES, false) ? RENEWAL_BYTES : 0;
+        answered = answered.then(() => answer(renewal, bytes));
+        return ++unanswered < RENEWALS_MAX && bytes > 0 ? undefined : answered;
       },
       onEnd: () => {
         void answered.then(() => {
@@ -88,7 +100,7 @@ export class LeaseService {
       const state = await leases.describe(owner, id);
       const header = await headerOf(store);
       if (state === undefined) return { header, id, ttl: -1, grantedTtl: 0, keys: [] };
-      const keys = wantsKeys ? await run(store.reads.keysOfLease(id, caller.signal)) : [];
+      const keys = wantsKeys ? await run(store.reads.keysOfLease(id, caller)) : [];
       const ttl = Math.floor(Math.min(state.remainingMs, state.ttlMs) / 1000);
       return { header, id, ttl, grantedTtl: Math.floor(state.ttlMs / 1000), keys };
     });
@@ -96,7 +108,8 @@ export class LeaseService {
 
   list(caller: Caller): Promise<Headed & { readonly leases: readonly LeaseId[] }> {
     return this.#call(caller, '', async (leases, owner, store) => {
-      const ids = await leases.list(owner);
+      caller.memory?.add(LISTING_BYTES);
+      const ids = await leases.list(owner, () => caller.memory?.add(LISTED_LEASE_BYTES));
       return { header: await headerOf(store), leases: ids.map((id) => ({ id })) };
     });
   }

@@ -13,11 +13,14 @@ const STATUSES: Readonly<Record<KeyErrorCode, EtcdError['status']>> = {
   lease_not_found: 'NOT_FOUND',
   compacted: 'OUT_OF_RANGE',
   future_revision: 'OUT_OF_RANGE',
+  overloaded: 'RESOURCE_EXHAUSTED',
   response_too_large: 'RESOURCE_EXHAUSTED',
 };
 
 export function translated(error: unknown): unknown {
-  return error instanceof KeyError ? new EtcdError(STATUSES[error.code], error.message) : error;
+  return error instanceof KeyError
+    ? new EtcdError(STATUSES[error.code], error.message, error)
+    : error;
 }
 
 export function permissionDenied(): EtcdError {

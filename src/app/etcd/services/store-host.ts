@@ -4,9 +4,11 @@
  */
 import { keyFeedOf, type KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
 import { KeyHistory } from '../../../../sql/coord/keys/key-history.ts';
+import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import { KeyReads } from '../../../../sql/coord/keys/key-reads.ts';
 import type { KeyTables } from '../../../../sql/coord/keys/key-tables.ts';
 import { KeyWrites } from '../../../../sql/coord/keys/key-writes.ts';
+import { isOverloaded } from '../../../../sql/coord/keys/response-memory.ts';
 import type { StorePorts } from '../../../../sql/coord/keys/store-ports.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { SQLSTATE } from '../../../../sql/errors/sqlstate.ts';
@@ -42,6 +44,7 @@ export type Caller = EtcdCall;
 export interface StoreHostPorts {
   readonly env: Env;
   readonly catalog: KeyCatalog;
+  readonly memory: KeyMemory;
   readonly database: string;
   /** Runs `CREATE EXTENSION`. */
   install(): Promise<void>;
@@ -54,6 +57,7 @@ interface Opened {
 }
 
 export class StoreHost {
+  readonly memory: KeyMemory;
   readonly #ports: StoreHostPorts;
   readonly #storePorts: StorePorts;
   readonly #stopping = new AbortController();
@@ -69,7 +73,9 @@ export class StoreHost {
   constructor(ports: StoreHostPorts) {
     const { clock, scheduler } = ports.env;
     this.#ports = ports;
-    this.#storePorts = { kv: ports.catalog.kv, clock, scheduler, signal: this.#stopping.signal };
+    const { catalog, memory } = ports;
+    this.memory = memory;
+    this.#storePorts = { kv: catalog.kv, memory, clock, scheduler, signal: this.#stopping.signal };
   }
 
   get signal(): AbortSignal {
@@ -98,20 +104,25 @@ export class StoreHost {
     this.#opened?.store.feed.close();
   }
 
-  /** Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change. */
+  /**
+   * Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change, and
+   * after it has waited for memory.
+   */
   async call<T>(
     caller: Caller,
     privileges: string,
     work: (store: KeyStore, role: KeyRole) => MaybePromise<T>,
   ): Promise<T> {
-    for (let tries = 1; ; tries++) {
+    for (let tries = 1; ;) {
       try {
         const opening = this.#open();
         const { store, version } = isPromise(opening) ? await opening : opening;
         return await work(store, admit(version, caller, privileges));
       } catch (error) {
-        if (!(error instanceof SchemaMismatch) || tries === SCHEMA_TRIES_MAX)
+        if (isOverloaded(error) && (await caller.memory?.wait()) === true) continue;
+        if (!(error instanceof SchemaMismatch) || tries++ === SCHEMA_TRIES_MAX)
           throw translated(error);
+        caller.memory?.clear();
         this.#ports.catalog.forget(error.tableId);
       }
     }

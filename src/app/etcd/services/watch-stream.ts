@@ -7,7 +7,8 @@
  */
 import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
 import type { StoreState } from '../../../../sql/coord/keys/key-reads.ts';
-import { isOpenEnded } from '../../../../sql/coord/keys/key-tables.ts';
+import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
+import { copyOf, isOpenEnded } from '../../../../sql/coord/keys/key-tables.ts';
 import { isPromise, thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type {
@@ -25,6 +26,9 @@ import { Watcher, type WatcherOutput } from './watcher.ts';
 const STREAM_WATCHES_MAX = 50_000;
 const NODE_WATCHES_MAX = 100_000;
 const WATCH_KEY_BYTES = 1024;
+/** The estimated memory of a watch, apart from its keys. It keeps them in several forms. */
+const WATCH_BYTES = 1280;
+const KEY_COPIES = 4;
 /** The id of a refused watch, and of the answer to a progress request. */
 const NO_WATCH = -1n;
 const SMALLEST_KEY = Buffer.alloc(1);
@@ -115,6 +119,10 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
     }
   }
 
+  get memory(): KeyMemory {
+    return this.#host.memory;
+  }
+
   get limit(): Timestamp {
     return this.#barrier?.ts ?? TS_MAX;
   }
@@ -152,7 +160,13 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
   }
 
   async #create(asked: WatchCreateRequest): Promise<void> {
-    const request = asked.key.length === 0 ? { ...asked, key: SMALLEST_KEY } : asked;
+    // The decoded keys are views that would keep the whole input alive.
+    const request = {
+      ...asked,
+      key: asked.key.length === 0 ? SMALLEST_KEY : copyOf(asked.key),
+      rangeEnd: copyOf(asked.rangeEnd),
+      filters: [...new Set(asked.filters)],
+    };
     let found: { store: KeyStore; state: StoreState };
     try {
       found = await this.#host.call(this.#caller, 'r', async (store) => ({
@@ -197,6 +211,10 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
       const header = { revision: Math.max(1, Math.min(request.startRevision - 1, state.revision)) };
       this.send({ header, watchId: id, created: true });
       this.send({ header, watchId: id, canceled: true, compactRevision: error.revision });
+      return;
+    }
+    if (!this.memory.streams.take(memoryOf(request), true)) {
+      this.#refuse(state.revision, 'etcdserver: too many watches for the memory of this node');
       return;
     }
     const revision = Math.min(after, state.revision);
@@ -249,9 +267,10 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
   }
 
   #remove(watcher: Watcher): void {
+    if (!this.#watchers.delete(watcher.id)) return;
     watcher.close();
-    this.#watchers.delete(watcher.id);
     this.#count(-weightOf(watcher.request));
+    this.memory.streams.giveBack(memoryOf(watcher.request));
     if (this.#barrier !== undefined) this.#arrive(this.#barrier, watcher);
   }
 
@@ -279,6 +298,10 @@ function startOf(startRevision: number, { reads }: KeyStore, state: StoreState):
 
 function weightOf({ key, rangeEnd }: WatchCreateRequest): number {
   return 1 + Math.floor((key.length + rangeEnd.length) / WATCH_KEY_BYTES);
+}
+
+function memoryOf({ key, rangeEnd }: WatchCreateRequest): number {
+  return WATCH_BYTES + KEY_COPIES * (key.length + rangeEnd.length);
 }
 
 function isRefusal(error: unknown): error is EtcdError {

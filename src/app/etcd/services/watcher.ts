@@ -1,11 +1,15 @@
 /**
  * One watch. It takes changes from its subscription only as fast as the client reads, and sends whole revisions in
  * order. The header of a response never passes what the watch has delivered, so a client can always resume after it.
+ *
+ * A watcher that lacks the memory for its changes drops them, and later subscribes again at its position.
  */
 import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
-import type { KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
+import { sizeOfChanges, type KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
 import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
+import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import type { KeyEvent } from '../../../../sql/coord/keys/key-requests.ts';
+import { memoryToSend, ResponseMemory } from '../../../../sql/coord/keys/response-memory.ts';
 import { must } from '../../../base/assert.ts';
 import type { ChangeBatch } from '../../../base/kv/shared-feed/change-source.ts';
 import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
@@ -19,9 +23,12 @@ import type { KeyStore } from './store-host.ts';
 const RESPONSE_BYTES = 2 ** 20;
 /** A watch that one revision would send more than this ends as compacted, so that its client reads the keys again. */
 const REVISION_BYTES_MAX = 128 * 2 ** 20;
+/** A response that needs at most this much memory counts as a small call. */
+const SMALL_BYTES = 8192;
 
 /** The stream that a watcher belongs to. */
 export interface WatcherOutput {
+  readonly memory: KeyMemory;
   /** Events above this timestamp have to wait for the answer to a progress request. */
   readonly limit: Timestamp;
   /** Returns a promise if a response with this timestamp cannot be sent now. The caller must then ask again. */
@@ -63,6 +70,10 @@ export class Watcher {
   /** The revisions that are being sent, and the index of the next change. */
   #batch: ChangeBatch<KeyChange> | undefined;
   #at = 0;
+  /** What is charged for `#batch`, once it has had to wait for the client. */
+  #backlogBytes = 0;
+  /** The memory of an unfinished revision, and of the next response. */
+  readonly #memory: ResponseMemory;
   #isQuiet = true;
   #isClosed = false;
 
@@ -74,6 +85,7 @@ export class Watcher {
     this.revision = revision;
     this.#output = output;
     this.#span = span;
+    this.#memory = new ResponseMemory(output.memory, SMALL_BYTES);
     this.#subscription = store.feed.subscribe(span, after);
   }
 
@@ -84,6 +96,8 @@ export class Watcher {
   close(): void {
     this.#isClosed = true;
     this.#subscription.close();
+    this.#memory.close();
+    this.#dropChanges();
   }
 
   /** Makes `position` reach `ts` as soon as possible, even without events. */
@@ -120,7 +134,10 @@ export class Watcher {
       const change = this.#batch?.changes[this.#at];
       if (this.#batch === undefined) {
         const full = this.#output.blocker(TS_ZERO);
-        if (full !== undefined) return full;
+        if (full !== undefined) {
+          this.#memory.clear(this.#memory.usedBytes);
+          return full;
+        }
         try {
           this.#batch = this.#pollRevisions();
         } catch (error) {
@@ -131,15 +148,67 @@ export class Watcher {
         this.#at = 0;
       } else if (change === undefined) {
         this.#advance(this.#batch.resolved);
-        this.#batch = undefined;
+        this.#dropBatch();
+        const [unfinished] = this.#unfinished;
+        if (unfinished === undefined) {
+          if (this.#memory.usedBytes > 0) this.#memory.clear();
+        } else if (!this.#reserve(this.#unfinishedBytes, unfinished.ts)) {
+          return this.#waitForMemory();
+        }
       } else {
+        const { changes } = this.#batch;
         this.#advance((change.ts - 1) as Timestamp);
         const waiting = this.#output.blocker(change.ts) ?? this.#output.recheck(this.store);
-        if (isPromise(waiting)) return waiting;
-        this.#at = this.#sendFrom(this.#batch.changes, this.#at);
+        if (isPromise(waiting)) {
+          this.#keepBacklog(changes);
+          return waiting;
+        }
+        if (!this.#sendNext(changes)) return this.#waitForMemory();
       }
     }
     return undefined;
+  }
+
+  /** Reserves the memory to send `bytes` up to the revision `ts`. Returns false if there is none now. */
+  #reserve(bytes: number, ts: Timestamp): boolean {
+    const needed = memoryToSend(bytes);
+    if (bytes > REVISION_BYTES_MAX || needed > this.#output.memory.responseBytesMax)
+      throw new Compacted(ts + 1);
+    return this.#isClosed || this.#memory.growTo(needed);
+  }
+
+  #waitForMemory(): Promise<unknown> {
+    this.#resubscribe(this.position);
+    return this.#memory.wait();
+  }
+
+  #keepBacklog(changes: readonly KeyChange[]): void {
+    this.#memory.clear(this.#memory.usedBytes);
+    // A large revision is charged already.
+    if (this.#isClosed || this.#backlogBytes > 0 || this.#memory.usedBytes > 0) return;
+    const bytes = sizeOfChanges(changes);
+    if (this.#output.memory.backlogs.take(bytes, false)) this.#backlogBytes = bytes;
+    else this.#resubscribe(this.position);
+  }
+
+  #dropBatch(): void {
+    this.#batch = undefined;
+    this.#output.memory.backlogs.giveBack(this.#backlogBytes);
+    this.#backlogBytes = 0;
+  }
+
+  #dropChanges(): void {
+    this.#dropBatch();
+    this.#takeUnfinished();
+    this.#memory.clear();
+  }
+
+  #resubscribe(after: Timestamp): void {
+    this.#subscription.close();
+    this.#subscription = this.store.feed.subscribe(this.#span, after);
+    this.position = after;
+    this.#dropChanges();
+    this.#subscription.wakeAt(this.#wanted);
   }
 
   /** Returns the next whole revisions, without the events that the filters exclude. */
@@ -164,7 +233,6 @@ export class Watcher {
     for (const change of changes.slice(end)) {
       this.#unfinished.push(change);
       this.#unfinishedBytes += change.bytes;
-      if (this.#unfinishedBytes > REVISION_BYTES_MAX) throw new Compacted(change.ts + 1);
     }
     return whole;
   }
@@ -176,38 +244,49 @@ export class Watcher {
 
   async #skipCollected(): Promise<void> {
     const after = await this.store.reads.history.skipCollected(this.position);
-    if (this.#isClosed) return;
-    this.#subscription.close();
-    this.#subscription = this.store.feed.subscribe(this.#span, after);
-    this.position = after;
-    this.#takeUnfinished();
-    this.#subscription.wakeAt(this.#wanted);
+    if (!this.#isClosed) this.#resubscribe(after);
   }
 
-  /** Sends the revision at index `from`, and later ones that fit. Returns the index of the first change left. */
-  #sendFrom(changes: readonly KeyChange[], from: number): number {
+  /** Sends the next revision, and later ones that fit. Returns false if there is no memory for that now. */
+  #sendNext(changes: readonly KeyChange[]): boolean {
     const { limit } = this.#output;
+    const from = this.#at;
+    let end = from;
+    let bytes = 0;
+    let ts = must(changes[from]).ts;
+    for (; end < changes.length; end++) {
+      const change = must(changes[end]);
+      if (change.ts !== ts && (bytes + change.bytes > RESPONSE_BYTES || change.ts > limit)) break;
+      bytes += change.bytes;
+      ts = change.ts;
+    }
+    if (!this.#reserve(bytes, ts)) return false;
+    const parts = this.#fragmentsOf(changes, from, end);
+    this.#at = end;
+    this.revision = ts;
+    // From here on, the response is charged as output.
+    this.#memory.clear();
+    const header = { revision: ts };
+    for (const events of parts)
+      this.#output.send({ header, watchId: this.id, events, fragment: events !== parts.at(-1) });
+    this.#isQuiet = false;
+    this.#notifiesAt = undefined;
+    return true;
+  }
+
+  #fragmentsOf(changes: readonly KeyChange[], from: number, end: number): KeyEvent[][] {
     const { prevKv, fragment } = this.request;
     const parts: KeyEvent[][] = [[]];
-    let at = from;
-    for (let bytes = 0; at < changes.length; at++) {
+    for (let at = from, bytes = 0; at < end; at++) {
       const change = must(changes[at]);
-      const isFull = at > from && bytes + change.bytes > RESPONSE_BYTES;
-      if (change.ts !== this.revision && (isFull || parts.length > 1 || change.ts > limit)) break;
-      if (isFull && fragment) {
+      if (fragment && at > from && bytes + change.bytes > RESPONSE_BYTES) {
         parts.push([]);
         bytes = 0;
       }
       must(parts.at(-1)).push(prevKv ? change.eventWithPrevious : change.event);
       bytes += change.bytes;
-      this.revision = change.ts;
     }
-    const header = { revision: this.revision };
-    for (const events of parts)
-      this.#output.send({ header, watchId: this.id, events, fragment: events !== parts.at(-1) });
-    this.#isQuiet = false;
-    this.#notifiesAt = undefined;
-    return at;
+    return parts;
   }
 
   #advance(ts: Timestamp): void {

@@ -42,6 +42,7 @@ export async function openEtcdPort(
   const server = new EtcdServer({
     env: node.env,
     api,
+    memory: api.memory,
     login: { host: node.login, database, stretch, rolesVersion: () => sessions.rolesVersion() },
     members: new Members({
       self: node.id,

@@ -15,6 +15,8 @@ export interface SharedFeedPorts<C> extends SourcePorts<C> {
   now(): Timestamp;
   /** Called when the feed has had no subscriber for `LINGER_MS`. It can still be used afterwards. */
   onIdle?(): void;
+  /** Lowers the limit on private feeds. */
+  readonly privateFeedsMax?: number;
 }
 
 /** A new buffer starts at its first subscriber's position, but at most this far in the past. */
@@ -33,7 +35,7 @@ export class SharedFeed<C extends KeyedChange> {
     this.#ports = ports;
     this.#host = {
       ports,
-      privateFeeds: new Slots(PRIVATE_FEEDS_MAX),
+      privateFeeds: new Slots(Math.min(PRIVATE_FEEDS_MAX, ports.privateFeedsMax ?? Infinity)),
       buffer: (position) => this.#bufferFor(position),
       onClose: (subscription) => this.#remove(subscription),
     };

@@ -15,6 +15,7 @@ import type {
 import type { StreamSocket } from '../../sockets.ts';
 
 const HEADERS_BYTES_MAX = 16 * 1024;
+const WRITE_BYTES = 64 * 1024;
 const RESPONSE_HEADERS = {
   'content-type': 'application/json',
   'x-content-type-options': 'nosniff',
@@ -33,7 +34,10 @@ export const serveHttp1: ServeHttp1 = (socket, host): HttpConnection => {
   parser().emit('connection', stream);
   return {
     get unsentBytes() {
-      return Math.max(stream.writableLength, socket.bufferedBytes());
+      return stream.writableLength + socket.bufferedBytes();
+    },
+    get sentBytes() {
+      return stream.sentBytes;
     },
     onData: (bytes) => {
       if (!stream.push(bytes)) socket.pause();
@@ -47,10 +51,12 @@ export const serveHttp1: ServeHttp1 = (socket, host): HttpConnection => {
 
 /** Presents a `StreamSocket` as the stream that Node.js's server expects. */
 class SocketStream extends Duplex {
+  sentBytes = 0;
   readonly #socket: StreamSocket;
   readonly #host: Http1Host;
   #exchange: Exchange | undefined;
-  #onWritten: (() => void) | undefined;
+  /** Continues a write when the socket has room. */
+  #onDrain: (() => void) | undefined;
 
   constructor(socket: StreamSocket, host: Http1Host) {
     super({ autoDestroy: false });
@@ -68,9 +74,9 @@ class SocketStream extends Duplex {
   }
 
   onSocketDrain(): void {
-    const onWritten = this.#onWritten;
-    this.#onWritten = undefined;
-    onWritten?.();
+    const onDrain = this.#onDrain;
+    this.#onDrain = undefined;
+    onDrain?.();
   }
 
   drain(): void {
@@ -83,8 +89,24 @@ class SocketStream extends Duplex {
   }
 
   override _writev(chunks: { chunk: Buffer }[], onWritten: () => void): void {
-    if (this.#socket.write(Buffer.concat(chunks.map(({ chunk }) => chunk)))) onWritten();
-    else this.#onWritten = onWritten;
+    this.#writeFrom(chunks, 0, onWritten);
+  }
+
+  /** Joins small chunks for one write, but never copies a large response as a whole. */
+  #writeFrom(chunks: readonly { chunk: Buffer }[], from: number, onWritten: () => void): void {
+    for (let at = from; at < chunks.length;) {
+      const joined: Buffer[] = [];
+      for (let bytes = 0, next; bytes < WRITE_BYTES && (next = chunks[at]); at++) {
+        joined.push(next.chunk);
+        bytes += next.chunk.length;
+      }
+      const bytes = Buffer.concat(joined);
+      this.sentBytes += bytes.length;
+      if (this.#socket.write(bytes)) continue;
+      this.#onDrain = () => this.#writeFrom(chunks, at, onWritten);
+      return;
+    }
+    onWritten();
   }
 
   override _final(onDone: () => void): void {
@@ -129,28 +151,38 @@ class Exchange implements HttpExchange {
     else this.#request.pause();
   }
 
-  write(text: string): boolean {
+  write(pieces: readonly Uint8Array[]): boolean {
     if (!this.isOpen) return true;
     if (!this.#response.headersSent) this.#response.writeHead(200, RESPONSE_HEADERS);
-    const hasRoom = this.#response.write(text);
-    if (!hasRoom) this.#host.onQueued(text.length);
-    return hasRoom;
+    return this.#writePieces(pieces);
   }
 
-  end(status: number, text: string): void {
+  end(status: number, body: string | readonly Uint8Array[]): void {
     if (!this.isOpen) return;
     this.abort(false);
     const response = this.#response;
+    const pieces = typeof body === 'string' ? [Buffer.from(body)] : body;
     if (!response.headersSent) {
       response.writeHead(status, {
         ...RESPONSE_HEADERS,
-        'content-length': Buffer.byteLength(text),
+        'content-length': pieces.reduce((sum, { length }) => sum + length, 0),
       });
     }
-    response.end(text, this.#afterResponse);
-    this.#host.onQueued(text.length);
+    this.#writePieces(pieces);
+    response.end(this.#afterResponse);
     // The rest of the request is discarded, so that a client that is still sending gets to read the response.
     this.#request.resume();
+  }
+
+  #writePieces(pieces: readonly Uint8Array[]): boolean {
+    let hasRoom = true;
+    let bytes = 0;
+    for (const piece of pieces) {
+      hasRoom = this.#response.write(piece);
+      bytes += piece.length;
+    }
+    this.#host.onQueued(bytes);
+    return hasRoom;
   }
 
   afterResponse(action: () => void): void {
