@@ -1,6 +1,7 @@
 /** etcd's Lease, Lock and Election services on a simulated cluster. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Headed, LeaderResponse, LeaseWithTtl } from '../../src/app/etcd/etcd-api.ts';
+import { Candidates } from '../../src/app/etcd/services/candidates.ts';
 import { must } from '../../src/base/assert.ts';
 import { bytes, pairOf, put, textOf, watching } from '../support/etcd-requests.ts';
 import { callBy, EtcdSetting, Received, ROOT } from './etcd-setting.ts';
@@ -91,6 +92,50 @@ describe("etcd's locks and elections", () => {
     expect(await after(revoke(12n))).toEqual(['job/a']);
     expect(await etcd.pairs(1, 'job..')).toEqual(['job/a=']);
   });
+
+  it.each(['lock', 'campaign'] as const)(
+    'withdraws only the entry that an abandoned %s call still owns',
+    async (method) => {
+      const etcd = await EtcdSetting.start({}, 1);
+      await grant(etcd, [1n, 2n]);
+      const outcomes: string[] = [];
+      /** Returns a function that cancels the call, and then lists the candidates. */
+      const compete = async (lease: bigint): Promise<() => Promise<string[]>> => {
+        const cancel = new AbortController();
+        const request = { name, lease, value: bytes('') };
+        void Promise.resolve(etcd.at(1)[method](request, callBy(undefined, cancel))).then(
+          () => outcomes.push(`${lease} wins`),
+          () => undefined,
+        );
+        await etcd.pass(300);
+        return async () => {
+          cancel.abort();
+          await etcd.pass(300);
+          return etcd.pairs(1, 'job..');
+        };
+      };
+      const both = ['job/1=', 'job/2='];
+      await compete(1n);
+      const [first, retry] = [await compete(2n), await compete(2n)];
+      expect(await first()).toEqual(both);
+      expect(await retry()).toEqual(['job/1=']);
+
+      // The holder asks again, and gives up before the answer.
+      const cancel = new AbortController();
+      const watch = await etcd.watch(1, watching('job/1'));
+      const reads = vi.spyOn(Candidates.prototype, 'read').mockImplementationOnce(() => {
+        cancel.abort();
+        return Promise.reject(new Error('canceled'));
+      });
+      const again = etcd
+        .at(1)
+        [method]({ name, lease: 1n, value: bytes('') }, callBy(undefined, cancel));
+      await expect(etcd.settle(again)).rejects.toThrow('canceled');
+      reads.mockRestore();
+      await compete(2n);
+      expect([outcomes, watch.texts]).toEqual([['1 wins'], ['job/1=']]);
+    },
+  );
 
   it('reports each leader and proclamation to an observer', async () => {
     const etcd = await EtcdSetting.start({}, 1);

@@ -23,6 +23,19 @@ describe("etcd's watches", () => {
     expect(notified.last).toEqual({ header: { revision: later }, watchId: 0n });
   });
 
+  it('reports no progress below the start of a watch', async () => {
+    const etcd = await EtcdSetting.start({}, 1);
+    const startRevision = (await etcd.revision(1)) + 2;
+    const watch = await etcd.watch(1, watching('a', { startRevision, progressNotify: true }));
+    await etcd.settle(watch.ask({ createRequest: watching('b') }));
+    await etcd.settle(watch.ask(PROGRESS));
+    await etcd.pass(6000);
+    expect(watch.all).toMatchObject([{ created: true }, { created: true }]);
+    const revision = await etcd.put(1, 'other', '');
+    await etcd.settle(watch.ask(PROGRESS));
+    expect(watch.last).toEqual({ header: { revision }, watchId: -1n });
+  });
+
   it('keeps progress in step with the events of all watches of a stream', async () => {
     const etcd = await EtcdSetting.start();
     const written: number[] = [];

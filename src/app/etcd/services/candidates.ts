@@ -10,6 +10,7 @@ import type {
   KeyValue,
   RangeRequest,
   RequestOp,
+  TxnRequest,
 } from '../../../../sql/coord/keys/key-requests.ts';
 import { copyOf, NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -58,9 +59,29 @@ export function isCreatedAt(key: Uint8Array, createRevision: number): Compare {
   return { key, rangeEnd: NO_BYTES, target: 'CREATE', result: 'EQUAL', createRevision };
 }
 
-export function putOf(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
-  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
-  return { requestPut: { key, value, lease, ...flags } };
+/** Without a value, the key keeps the one that it has. */
+export function putOf(key: Uint8Array, value: Uint8Array | undefined, lease: bigint): RequestOp {
+  const flags = { prevKv: false, ignoreValue: value === undefined, ignoreLease: false };
+  return { requestPut: { key, value: value ?? NO_BYTES, lease, ...flags } };
+}
+
+/** Reads one key without its value. */
+export function keyRequest(key: Uint8Array): RangeRequest {
+  return {
+    key,
+    rangeEnd: NO_BYTES,
+    limit: 0,
+    revision: 0,
+    sortOrder: 'NONE',
+    sortTarget: 'KEY',
+    serializable: false,
+    keysOnly: true,
+    countOnly: false,
+    minModRevision: 0,
+    maxModRevision: 0,
+    minCreateRevision: 0,
+    maxCreateRevision: 0,
+  };
 }
 
 export class Candidates {
@@ -79,18 +100,12 @@ export class Candidates {
   /** `asOf` is a revision that was reached during this call. A read there needs no clock round. */
   read(what: 'winner' | 'all keys', asOf?: number): Promise<Queue> {
     const request: RangeRequest = {
+      ...keyRequest(NO_BYTES),
       ...this.#range,
       limit: what === 'winner' ? 1 : 0,
-      revision: 0,
       sortOrder: 'ASCEND',
       sortTarget: 'CREATE',
-      serializable: false,
       keysOnly: what === 'all keys',
-      countOnly: false,
-      minModRevision: 0,
-      maxModRevision: 0,
-      minCreateRevision: 0,
-      maxCreateRevision: 0,
     };
     return this.#host.call(this.#caller, 'r', async (store) => {
       const [{ kvs, header }, ts] = await store.reads.rangeAt(
@@ -106,8 +121,8 @@ export class Candidates {
    * Waits until `key` wins. A candidate further back waits for the second candidate ahead of it to leave, and then
    * reads the queue again. So the next in line already knows that it is, and the hand-over needs no read.
    */
-  async waitForTurn(key: Uint8Array, joinedAt: number | undefined): Promise<Turn> {
-    for (let asOf = joinedAt; ;) {
+  async waitForTurn(key: Uint8Array, joinedAt: number): Promise<Turn> {
+    for (let asOf: number | undefined = joinedAt; ;) {
       const { snapshot, place, own, ahead } = await this.#findPlace(key, asOf);
       const { createRevision } = own;
       if (place === 0) return { revision: snapshot.revision, createRevision };
@@ -120,6 +135,27 @@ export class Candidates {
       if (place === 1 && revision !== undefined) return { revision, createRevision };
       asOf = revision;
     }
+  }
+
+  /**
+   * Returns the transaction that removes the entry of a call that has given up. It can run arbitrarily late, so it
+   * spares an entry that was written after `writtenAt`. `inherited` is the create revision of an entry that the call
+   * took over. That entry stays if it is the winner, because another call may have reported it as such.
+   */
+  withdrawal(key: Uint8Array, writtenAt: number, inherited: number | undefined): TxnRequest {
+    const entry = { key, rangeEnd: NO_BYTES };
+    let removal: RequestOp = { requestDeleteRange: { ...entry, prevKv: false } };
+    if (inherited !== undefined) {
+      const isWinner: Compare = {
+        ...this.#range,
+        target: 'CREATE',
+        result: 'GREATER',
+        createRevision: inherited - 1,
+      };
+      removal = { requestTxn: { compare: [isWinner], success: [], failure: [removal] } };
+    }
+    const isOwn: Compare = { ...entry, target: 'MOD', result: 'EQUAL', modRevision: writtenAt };
+    return { compare: [isOwn], success: [removal], failure: [] };
   }
 
   /** The queue is not kept, because the waiters together would need memory that is quadratic in their number. */

@@ -1,10 +1,10 @@
 /** etcd's Lock and Election services. A lock is an election whose candidates have no value. */
-import type { RequestOp } from '../../../../sql/coord/keys/key-requests.ts';
+import { BOOTSTRAP } from '../../../../sql/catalog/roles/roles-descriptor.ts';
 import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
 import { abandon } from '../../../base/maybe-promise.ts';
 import type { Headed, LeaderKey, LeaderResponse, ResponseStream } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
-import { candidateKey, Candidates, isCreatedAt, putOf } from './candidates.ts';
+import { candidateKey, Candidates, isCreatedAt, keyRequest, putOf } from './candidates.ts';
 import type { KvService } from './kv-service.ts';
 import type { LeaseService } from './lease-service.ts';
 import { Observer } from './observer.ts';
@@ -37,21 +37,27 @@ export class ElectionService {
     const lease =
       request.lease || (await this.#leases.grant({ id: 0n, ttl: DEFAULT_TTL_SECONDS }, caller)).id;
     const key = candidateKey(name, lease);
-    const put = putOf(key, value ?? NO_BYTES, lease);
-    const failure = value === undefined ? [] : [unlessValueIs(key, value, put)];
-    const enqueue = { compare: [isCreatedAt(key, 0)], success: [put], failure };
-    const { succeeded, header } = await this.#kv.txn(enqueue, caller);
+    const enqueue = {
+      compare: [isCreatedAt(key, 0)],
+      success: [putOf(key, value ?? NO_BYTES, lease)],
+      // Taking over an entry changes its revision, which keeps earlier calls from withdrawing it.
+      failure: [{ requestRange: keyRequest(key) }, putOf(key, value, lease)],
+    };
+    const { succeeded, header, responses } = await this.#kv.txn(enqueue, caller);
+    const inherited = responses[0]?.responseRange?.kvs[0]?.createRevision;
+    const candidates = new Candidates(this.#host, caller, name);
     try {
-      const turn = await new Candidates(this.#host, caller, name).waitForTurn(
-        key,
-        succeeded ? header.revision : undefined,
-      );
+      const turn = await candidates.waitForTurn(key, header.revision);
+      await this.#host.recheck(caller, 'rawd');
       const leader = { name, key, rev: turn.createRevision, lease };
       return { header: { revision: turn.revision }, leader };
     } catch (error) {
       // If this fails too, the key stays until its lease ends.
-      if (succeeded || caller.signal.aborted)
-        abandon(this.unlock(key, { roleOid: caller.roleOid, signal: this.#host.signal }));
+      if (succeeded || caller.signal.aborted) {
+        const withdrawal = candidates.withdrawal(key, header.revision, inherited);
+        // The call may have failed because its role has lost its privileges.
+        abandon(this.#kv.txn(withdrawal, { roleOid: BOOTSTRAP, signal: this.#host.signal }));
+      }
       throw error;
     }
   }
@@ -95,11 +101,6 @@ export class ElectionService {
   ): Promise<never> {
     return new Observer(this.#host, responses, caller, name).run();
   }
-}
-
-function unlessValueIs(key: Uint8Array, value: Uint8Array, op: RequestOp): RequestOp {
-  const compare = { key, rangeEnd: NO_BYTES, target: 'VALUE', result: 'EQUAL', value } as const;
-  return { requestTxn: { compare: [compare], success: [], failure: [op] } };
 }
 
 function required(leader: LeaderKey | undefined): LeaderKey {

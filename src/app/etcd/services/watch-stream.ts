@@ -234,6 +234,8 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
   async #answerProgress(): Promise<void> {
     const { revision } = await this.#host.call(this.#caller, '', ({ reads }) => reads.position());
     const ts = Math.max(revision, this.#highestSent) as Timestamp;
+    // A client would resume a watch of a future revision from the answer, and get events that it has excluded.
+    for (const { request } of this.#watchers.values()) if (request.startRevision > ts + 1) return;
     const behind = new Set([...this.#watchers.values()].filter(({ position }) => position < ts));
     let pass = (): void => undefined;
     const passed = new Promise<void>((resolve) => (pass = resolve));
