@@ -186,8 +186,54 @@ const CALM = 'GOAWAY ENHANCE_YOUR_CALM';
 const BROKEN = 'GOAWAY PROTOCOL_ERROR';
 const largeEntry = [0x40, 1, 0x61, 0x7f, 0x81, 0x1e, ...Buffer.alloc(3968, 'a')];
 const paused = encodeHeaders({ ':method': 'POST', ':scheme': 'http', ':path': '/paused' });
+const MALFORMED = 'RST PROTOCOL_ERROR';
+const withFields = (fields: Record<string, string>, id = 1) =>
+  request(id, encodeHeaders({ ':method': 'POST', ':scheme': 'http', ':path': '/', ...fields }));
+const trailers = (fields: Record<string, string>, flags: number = FLAG.END_STREAM) =>
+  frame(FRAME.HEADERS, FLAG.END_HEADERS | flags, 1, encodeHeaders(fields));
+const data = (flags: number, length: number) => frame(FRAME.DATA, flags, 1, Buffer.alloc(length));
+const cancel = frame(FRAME.RST_STREAM, 0, 1, [0, 0, 0, 8]);
+const widest = frame(FRAME.WINDOW_UPDATE, 0, 1, [127, 255, 0, 0]);
+const widerWindows = frame(FRAME.SETTINGS, 0, 0, [0, 4, 0, 1, 0, 0]);
 
 it.each<[string, () => Buffer[], string]>([
+  ['too much content', () => [withFields({ 'content-length': '0' }), data(0, 1)], MALFORMED],
+  [
+    'too little content',
+    () => [withFields({ 'content-length': '2' }), data(FLAG.END_STREAM, 1)],
+    MALFORMED,
+  ],
+  ['a length that is no number', () => [withFields({ 'content-length': '0x1' })], MALFORMED],
+  ['a value that ends with a tab', () => [withFields({ a: 'b\t' }), data(0, 1)], MALFORMED],
+  ['an empty path', () => [withFields({ ':path': '' })], MALFORMED],
+  ['an empty method', () => [withFields({ ':method': '' })], MALFORMED],
+  ['a pseudo-header in trailers', () => [request(1), trailers({ ':path': '/' })], MALFORMED],
+  ['an invalid name in trailers', () => [request(1), trailers({ A: '' })], MALFORMED],
+  ['trailers that do not end the stream', () => [request(1), trailers({}, 0)], MALFORMED],
+  ['a new stream with a lower id', () => [request(5), request(3)], BROKEN],
+  ['data after a reset', () => [request(1), cancel, data(0, 1), data(0, 1)], 'RST STREAM_CLOSED'],
+  [
+    'trailers after the end',
+    () => [request(1), data(FLAG.END_STREAM, 0), trailers({})],
+    'RST STREAM_CLOSED',
+  ],
+  [
+    'an increment of 0',
+    () => [request(1), frame(FRAME.WINDOW_UPDATE, 0, 1, [0, 0, 0, 0])],
+    MALFORMED,
+  ],
+  [
+    "an overflow of a stream's window",
+    () => [request(1), widest, widest],
+    'RST FLOW_CONTROL_ERROR',
+  ],
+  [
+    'a setting that overflows a window',
+    () => [request(1), widest, widerWindows],
+    'GOAWAY FLOW_CONTROL_ERROR',
+  ],
+  ['a stream that depends on itself', () => [frame(FRAME.PRIORITY, 0, 1, [0, 0, 0, 1, 0])], BROKEN],
+  ['a missing pad length', () => [request(1), data(FLAG.PADDED, 0)], 'GOAWAY FRAME_SIZE_ERROR'],
   [
     'a frame that is too large',
     () => [frame(FRAME.DATA, 0, 1, Buffer.alloc(16_385)).subarray(0, 9)],
@@ -238,6 +284,27 @@ it.each<[string, () => Buffer[], string]>([
   ],
 ])('refuses %s', (_, frames, error) => {
   expect(new EchoServer().errorsAfter(frames())).toEqual([error]);
+});
+
+it.each<[string, Buffer[]]>([
+  [
+    'a correct length and trailers',
+    [withFields({ 'content-length': '3' }), data(0, 1), data(0, 2), trailers({ a: 'b c' })],
+  ],
+  ['a setting that would overflow a closed stream', [request(1), widest, cancel, widerWindows]],
+  [
+    'a frame for each byte of a header block',
+    [
+      frame(FRAME.HEADERS, 0, 1),
+      ...[...encodeHeaders({ ':method': 'POST', ':scheme': 'http', ':path': '/long/path' })].map(
+        (byte) => frame(FRAME.CONTINUATION, 0, 1, [byte]),
+      ),
+      frame(FRAME.CONTINUATION, FLAG.END_HEADERS, 1),
+    ],
+  ],
+])('accepts %s', (_, frames) => {
+  const server = new EchoServer();
+  expect([server.errorsAfter(frames), server.requests.length]).toEqual([[], 1]);
 });
 
 it('joins a header block from several frames', () => {

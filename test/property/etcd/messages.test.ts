@@ -130,6 +130,22 @@ it('decodes damaged input or refuses it with an EtcdError', () => {
   fc.assert(fc.property(messageOf(m.txnRequest), fc.array(fc.tuple(fc.nat(), fc.nat(255))), check));
 });
 
+it('skips unknown groups and filters, and merges the occurrences of a message', () => {
+  const decode = (type: MessageType, hex: string): Message =>
+    decodeProtobuf(type, Buffer.from(hex.replaceAll(' ', ''), 'hex'), 0, new PartCount());
+  expect(decode(m.leaseId, '53 0801 5b 5c 54 0807')).toEqual({ id: 7n });
+  for (const hex of ['53', '53 5c', '54'])
+    expect(() => decode(m.leaseId, hex)).toThrow('malformed');
+  expect(() => decode(m.leaseId, '53'.repeat(100_000))).toThrow('too many');
+  const filtered = { createRequest: { filters: ['NODELETE'] } };
+  expect(decode(m.watchRequest, '0a06 2807 2a020109')).toMatchObject(filtered);
+  const json = '{"create_request": {"filters": [7, 1]}}';
+  expect(decodeJson(m.watchRequest, json, new PartCount())).toMatchObject(filtered);
+  expect(decode(m.resignRequest, '0a021805 0a022006')).toMatchObject({
+    leader: { rev: 5, lease: 6n },
+  });
+});
+
 it('refuses deep nesting', () => {
   let txn: object = {};
   for (let i = 0; i < 100; i++) txn = { success: [{ requestTxn: txn }] };

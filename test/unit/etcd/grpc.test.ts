@@ -98,16 +98,53 @@ it.each([
 });
 
 it.each([
-  ['no request', Buffer.alloc(0), 3],
-  ['two requests', Buffer.alloc(10), 3],
-  ['a truncated request', Buffer.from([0, 0, 0, 0, 9, 1]), 3],
-  ['invalid protobuf', grpcFrame(Buffer.from([0x0a, 0x7f])), 3],
-  ['a compressed request', Buffer.from([1, 0, 0, 0, 0]), 12],
+  ['no request', Buffer.alloc(0), 13],
+  ['two requests', Buffer.alloc(10), 13],
+  ['a truncated request', Buffer.from([0, 0, 0, 0, 9, 1]), 13],
+  ['invalid protobuf', grpcFrame(Buffer.from([0x0a, 0x7f])), 13],
+  ['a compression flag without an encoding', Buffer.from([1, 0, 0, 0, 0]), 13],
   ['an announced request of 4 GiB', Buffer.from([0, 255, 255, 255, 255]), 8],
 ])('refuses a call with %s', async (_, bytes, status) => {
   const stream = client.open('KV/Put');
   stream.raw.end(bytes);
   expect(await stream.result).toMatchObject({ status });
+});
+
+it.each([
+  [{ 'content-type': 'application/grpc;charset=utf-8' }, 0, 0],
+  [{ 'content-type': 'application/grpc+proto' }, 0, 0],
+  [{ 'content-type': 'application/grpc-web' }, 0, 12],
+  [{ 'grpc-encoding': 'gzip' }, 0, 0],
+  [{ 'grpc-encoding': 'gzip' }, 1, 12],
+  [{ 'grpc-encoding': 'gzip' }, 2, 13],
+  [{ 'grpc-encoding': 'identity' }, 1, 13],
+  [{ 'grpc-timeout': '5 S' }, 0, 13],
+  [{ 'grpc-timeout': '0S' }, 0, 4],
+  [{ 'grpc-timeout': '1n' }, 0, 4],
+])('answers a call with %o and the flag %d with status %d', async (headers, flag, status) => {
+  let putCount = 0;
+  wire.handlers = { put: () => (putCount++, { header }) };
+  const stream = client.open('KV/Put', headers);
+  stream.raw.removeAllListeners('data').resume();
+  stream.raw.end(Buffer.of(flag, 0, 0, 0, 0));
+  expect([(await stream.result).status, putCount]).toEqual([status, Number(status === 0)]);
+});
+
+it('reports its health to a client that cannot log in', async () => {
+  wire.useRules('host all all all reject');
+  const ask = (method: string, service: number[]) => {
+    const { raw, result } = client.open('KV/Put', { ':path': `/grpc.health.v1.Health/${method}` });
+    raw.removeAllListeners('data').resume();
+    raw.end(grpcFrame(Buffer.from(service)));
+    return { result, next: async () => ((await once(raw, 'data'))[0] as Buffer).at(-1) };
+  };
+  const [serving, notServing] = [1, 2];
+  expect(await ask('Check', []).next()).toBe(serving);
+  expect(await ask('Check', [0x0a, 1, 0x61]).result).toMatchObject({ status: 5 });
+  const watch = ask('Watch', []);
+  expect(await watch.next()).toBe(serving);
+  wire.hasLeader = false;
+  expect(await watch.next()).toBe(notServing);
 });
 
 it('cancels the handler when the deadline passes, and counts the call until the handler returns', async () => {

@@ -55,6 +55,8 @@ export class FrameSender {
   #window = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
   #hasInitialWindowChanged = false;
+  /** No stream has more credit. It saves a visit of all streams for each setting. */
+  #highestCredit = 0;
   readonly #queued = new Set<Outgoing>();
   /** The queued streams whose own window may be open, in the order of their turns. */
   readonly #ready = new Set<Outgoing>();
@@ -152,16 +154,24 @@ export class FrameSender {
     if (this.#ready.size > 0) this.#flushLater();
   }
 
-  growStreamWindow(stream: Outgoing, bytes: number): void {
+  /** Returns false if the window overflows. */
+  growStreamWindow(stream: Outgoing, bytes: number): boolean {
     stream.sendCredit += bytes;
-    if (this.#initialWindow + stream.sendCredit > WINDOW_BYTES_MAX) throw windowOverflow();
-    if (stream.queue === undefined) return;
+    if (this.#initialWindow + stream.sendCredit > WINDOW_BYTES_MAX) return false;
+    this.#highestCredit = Math.max(this.#highestCredit, stream.sendCredit);
+    if (stream.queue === undefined) return true;
     this.#ready.add(stream);
     this.#flushLater();
+    return true;
   }
 
-  setInitialWindow(bytes: number): void {
-    if (bytes > WINDOW_BYTES_MAX) throw windowOverflow();
+  setInitialWindow(bytes: number, streams: { values(): Iterable<Outgoing> }): void {
+    if (bytes + this.#highestCredit > WINDOW_BYTES_MAX) {
+      this.#highestCredit = 0;
+      for (const { sendCredit } of streams.values())
+        this.#highestCredit = Math.max(this.#highestCredit, sendCredit);
+      if (bytes + this.#highestCredit > WINDOW_BYTES_MAX) throw windowOverflow();
+    }
     this.#initialWindow = bytes;
     this.#hasInitialWindowChanged = true;
     this.#flushLater();

@@ -90,6 +90,8 @@ export function contentOf(payload: Buffer, flags: number, skip: number): Buffer 
   const isPadded = (flags & FLAG.PADDED) !== 0;
   if (!isPadded && skip === 0) return payload;
   const start = skip + (isPadded ? 1 : 0);
+  if (payload.length < start)
+    throw new Http2Error('FRAME_SIZE_ERROR', 'a frame lacks a field that its flags announce');
   const end = payload.length - (isPadded ? (payload[0] ?? 0) : 0);
   if (end < start) throw new Http2Error('PROTOCOL_ERROR', 'a frame is shorter than its padding');
   return payload.subarray(start, end);

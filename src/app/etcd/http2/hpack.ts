@@ -36,13 +36,21 @@ const staticTable = lazy((): readonly HeaderField[] =>
 
 const REQUEST_NAME = /^(?::(?:method|scheme|path|authority)|[a-z0-9!#$%&'*+.^_`|~-]+)$/;
 const CONNECTION_NAME = /^(?:connection|proxy-connection|keep-alive|transfer-encoding|upgrade)$/;
+/** The fields that do not take any value. */
+const VALUES: ReadonlyMap<string, RegExp> = new Map([
+  [':method', /^[\w!#$%&'*+.^`|~-]+$/],
+  [':scheme', /^[a-z][a-z\d+.-]*$/i],
+  [':path', /^(?:\*|\/\S*)$/],
+  ['te', /^trailers$/i],
+  ['content-length', /^\d{1,15}$/],
+]);
 
 function fieldOf(name: string, value: string): HeaderField {
   const isValid =
     REQUEST_NAME.test(name) &&
     !CONNECTION_NAME.test(name) &&
-    !/[\0\r\n]/.test(value) &&
-    (name !== 'te' || value === 'trailers');
+    !/[\0\r\n]|^[ \t]|[ \t]$/.test(value) &&
+    (VALUES.get(name)?.test(value) ?? true);
   return { name, value, isValid };
 }
 
@@ -170,9 +178,10 @@ function literalOf(text: string): string {
 export function isRequest(fields: readonly HeaderField[]): boolean {
   let seen = 0;
   let isPastPseudo = false;
-  for (const { name, isValid } of fields) {
+  for (const field of fields) {
+    const { name, isValid } = field;
     if (!isValid) return false;
-    if (name.charCodeAt(0) !== 0x3a) {
+    if (!isPseudo(field)) {
       isPastPseudo = true;
       continue;
     }
@@ -181,6 +190,20 @@ export function isRequest(fields: readonly HeaderField[]): boolean {
     seen |= bit;
   }
   return (seen & 7) === 7;
+}
+
+export function isPseudo({ name }: HeaderField): boolean {
+  return name.charCodeAt(0) === 0x3a;
+}
+
+/** Returns undefined if the request declares no length, and NaN if it declares different ones. */
+export function contentLengthOf(fields: readonly HeaderField[]): number | undefined {
+  let length: number | undefined;
+  for (const { name, value } of fields) {
+    if (name === 'content-length')
+      length = length === undefined || length === Number(value) ? Number(value) : Number.NaN;
+  }
+  return length;
 }
 
 export function headersTooLarge(): Http2Error {

@@ -24,7 +24,14 @@ import {
   contentOf,
 } from './frames.ts';
 import type { HeaderField } from './hpack.ts';
-import { HEADER_LIST_BYTES_MAX, HpackDecoder, headersTooLarge, isRequest } from './hpack.ts';
+import {
+  HEADER_LIST_BYTES_MAX,
+  HpackDecoder,
+  contentLengthOf,
+  headersTooLarge,
+  isPseudo,
+  isRequest,
+} from './hpack.ts';
 import type { StreamOwner } from './http2-stream.ts';
 import { Http2Stream, STREAM_WINDOW_BYTES } from './http2-stream.ts';
 
@@ -40,6 +47,8 @@ const EMPTY_HEADER_FRAMES_MAX = 8;
 const CONTROL_FRAMES_MAX = 20_000;
 /** Clients answer data with PING and WINDOW_UPDATE to measure the bandwidth, so each response allows a few more. */
 const CONTROL_FRAMES_PER_RESPONSE = 4;
+/** How many streams that this side has reset are remembered, so that frames already on their way are ignored. */
+const RECENT_RESETS_MAX = 64;
 const SMALL_INCREMENT_BYTES = 1024;
 const PRIORITY_BYTES = 5;
 const EMPTY: Buffer = Buffer.alloc(0);
@@ -68,6 +77,7 @@ export class Http2Connection implements HttpConnection, StreamOwner {
   #rest = EMPTY;
   #partial: PartialHeaders | undefined;
   #lastId = 0;
+  readonly #recentResets: number[] = [];
   /** The last stream id that GOAWAY has promised to serve. A client may safely retry later streams elsewhere. */
   #lastServedId: number | undefined;
   #receivedBytes = 0;
@@ -144,6 +154,11 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     if (this.#lastServedId !== undefined && this.#streams.size === 0) this.#close();
   }
 
+  sendReset(id: number, code: ErrorCode): void {
+    if (this.#recentResets.push(id) > RECENT_RESETS_MAX) this.#recentResets.shift();
+    this.sender.word(FRAME.RST_STREAM, id, ERROR_CODE[code]);
+  }
+
   onResponseData(): void {
     this.#controlFrames -= CONTROL_FRAMES_PER_RESPONSE;
   }
@@ -180,13 +195,16 @@ export class Http2Connection implements HttpConnection, StreamOwner {
 
   #onFrame(type: number, flags: number, id: number, payload: Buffer): void {
     if (this.#state === 'settings') {
-      if (type !== FRAME.SETTINGS) throw violation('the first frame must be SETTINGS');
+      if (type !== FRAME.SETTINGS || (flags & FLAG.ACK) !== 0)
+        throw violation('the first frame must be SETTINGS');
       this.#state = 'open';
     }
     if (this.#partial !== undefined || type === FRAME.CONTINUATION) {
       this.#onContinuation(type, flags, id, payload);
     } else if (type === FRAME.HEADERS) {
       const block = contentOf(payload, flags, (flags & FLAG.PRIORITY) === 0 ? 0 : PRIORITY_BYTES);
+      if ((flags & FLAG.PRIORITY) !== 0)
+        checkPriority(id, payload, (flags & FLAG.PADDED) === 0 ? 0 : 1);
       if ((flags & FLAG.END_HEADERS) !== 0) this.#onHeaders(id, flags, block);
       else
         (this.#partial = { id, flags, block: new ByteQueue(), emptyFrames: 0 }).block.append(block);
@@ -220,27 +238,36 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     const isLast = (flags & FLAG.END_STREAM) !== 0;
     if (id % 2 === 0) throw violation('a client must use odd stream ids');
     if (id <= this.#lastId) {
-      // These are the request's trailers, which gRPC does not use.
-      this.#countControlFrame();
-      if (isLast) this.#streams.get(id)?.onRequestData(undefined, 0, true);
-      else this.#streams.get(id)?.reset('PROTOCOL_ERROR');
+      this.#onLaterHeaders(id, fields, isLast);
       return;
     }
     this.#lastId = id;
     const isRefused = this.#lastServedId !== undefined || this.#streams.size >= STREAMS_MAX;
-    if (isRefused || !isRequest(fields)) {
+    const length = contentLengthOf(fields);
+    if (isRefused || !isRequest(fields) || Number.isNaN(length)) {
       this.#countControlFrame();
-      this.sender.word(
-        FRAME.RST_STREAM,
-        id,
-        ERROR_CODE[isRefused ? 'REFUSED_STREAM' : 'PROTOCOL_ERROR'],
-      );
+      this.sendReset(id, isRefused ? 'REFUSED_STREAM' : 'PROTOCOL_ERROR');
       return;
     }
-    const stream = new Http2Stream(id, this);
+    const stream = new Http2Stream(id, this, length);
     this.#streams.set(id, stream);
     this.#host.onRequest(stream, fields);
     if (isLast) stream.onRequestData(undefined, 0, true);
+  }
+
+  #onLaterHeaders(id: number, fields: readonly HeaderField[], isLast: boolean): void {
+    this.#countControlFrame();
+    const stream = this.#streams.get(id);
+    const isNewRequest = fields.some(isPseudo);
+    if (stream !== undefined)
+      stream.onRequestTrailers(isLast && !isNewRequest && fields.every(({ isValid }) => isValid));
+    else if (isNewRequest && !this.#recentResets.includes(id))
+      throw violation(`a new stream cannot have the id ${id} after ${this.#lastId}`);
+    else this.#onClosedStream(id);
+  }
+
+  #onClosedStream(id: number): void {
+    if (!this.#recentResets.includes(id)) this.sendReset(id, 'STREAM_CLOSED');
   }
 
   #onDataFrame(id: number, flags: number, payload: Buffer): void {
@@ -253,26 +280,30 @@ export class Http2Connection implements HttpConnection, StreamOwner {
       this.sender.word(FRAME.WINDOW_UPDATE, 0, this.#receivedBytes);
       this.#receivedBytes = 0;
     }
-    stream?.onRequestData(content, payload.length, isLast);
+    if (stream === undefined) this.#onClosedStream(id);
+    else stream.onRequestData(content, payload.length, isLast);
   }
 
   #onWindowUpdate(id: number, bytes: number): void {
-    if (bytes === 0) throw violation('a window cannot grow by 0 bytes');
     if (bytes < SMALL_INCREMENT_BYTES) this.#countControlFrame();
     if (id === 0) {
+      if (bytes === 0) throw violation('a window cannot grow by 0 bytes');
       this.sender.growConnectionWindow(bytes);
       return;
     }
     const stream = this.#streamOf(id);
-    if (stream !== undefined) this.sender.growStreamWindow(stream, bytes);
+    if (stream === undefined) return;
+    if (bytes === 0) stream.reset('PROTOCOL_ERROR');
+    else if (!this.sender.growStreamWindow(stream, bytes)) stream.reset('FLOW_CONTROL_ERROR');
   }
 
-  /** PRIORITY, GOAWAY and unknown frames need no action. A client that sends GOAWAY closes the connection itself. */
+  /** GOAWAY and unknown frames need no action. A client that sends GOAWAY closes the connection itself. */
   #onControlFrame(type: number, flags: number, id: number, payload: Buffer): void {
     this.#countControlFrame();
     const isAck = (flags & FLAG.ACK) !== 0;
     if (type === FRAME.RST_STREAM) this.#streamOf(id)?.close();
     else if (type === FRAME.PING && !isAck) this.sender.frame(FRAME.PING, FLAG.ACK, 0, payload);
+    else if (type === FRAME.PRIORITY) checkPriority(id, payload, 0);
     else if (type === FRAME.PUSH_PROMISE) throw violation('a client cannot push');
     else if (type === FRAME.SETTINGS && !isAck) this.#onSettings(payload);
     else if (type === FRAME.SETTINGS && payload.length > 0) {
@@ -284,7 +315,8 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     for (let at = 0; at < payload.length; at += 6) {
       const setting = payload.readUInt16BE(at);
       const value = payload.readUInt32BE(at + 2);
-      if (setting === SETTING.INITIAL_WINDOW_SIZE) this.sender.setInitialWindow(value);
+      if (setting === SETTING.INITIAL_WINDOW_SIZE)
+        this.sender.setInitialWindow(value, this.#streams);
       const isInvalid =
         (setting === SETTING.ENABLE_PUSH && value > 1) ||
         (setting === SETTING.MAX_FRAME_SIZE && (value < FRAME_BYTES_MAX || value >= 2 ** 24));
@@ -293,7 +325,7 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     this.sender.frame(FRAME.SETTINGS, FLAG.ACK, 0, EMPTY);
   }
 
-  /** Returns undefined for a closed stream. Its frames are ignored, because they may have crossed a RST_STREAM. */
+  /** Returns undefined for a closed stream. */
   #streamOf(id: number): Http2Stream | undefined {
     if (id > this.#lastId || id % 2 === 0) throw violation(`stream ${id} was never opened`);
     return this.#streams.get(id);
@@ -317,6 +349,11 @@ export class Http2Connection implements HttpConnection, StreamOwner {
     for (const stream of [...this.#streams.values()]) stream.close();
     this.sender.close();
   }
+}
+
+function checkPriority(id: number, payload: Buffer, at: number): void {
+  if ((payload.readInt32BE(at) & 0x7fffffff) === id)
+    throw violation(`stream ${id} depends on itself`);
 }
 
 function violation(message: string): Http2Error {

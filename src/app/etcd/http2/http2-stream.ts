@@ -2,7 +2,7 @@
 import type { ExchangeHandler } from '../../../base/env/http.ts';
 import type { FrameSender, Outgoing } from './frame-sender.ts';
 import type { ErrorCode } from './frames.ts';
-import { ERROR_CODE, FRAME } from './frames.ts';
+import { FRAME } from './frames.ts';
 import type { OutputQueue } from './output-queue.ts';
 
 /** How much a client may send on a stream whose handler has stopped reading. */
@@ -11,6 +11,7 @@ export const STREAM_WINDOW_BYTES = 256 * 1024;
 export interface StreamOwner {
   readonly sender: FrameSender;
   onStreamClosed(stream: Http2Stream): void;
+  sendReset(id: number, code: ErrorCode): void;
   onResponseData(): void;
 }
 
@@ -23,12 +24,15 @@ export class Http2Stream implements Outgoing {
   readonly #owner: StreamOwner;
   /** Received bytes for which no WINDOW_UPDATE was sent yet. */
   #receivedBytes = 0;
+  /** What has yet to arrive of the length that the request has declared. */
+  #missingBytes: number | undefined;
   #isReading = true;
   #hasRequestEnded = false;
   #hasResponseEnded = false;
   #isClosed = false;
 
-  constructor(id: number, owner: StreamOwner) {
+  constructor(id: number, owner: StreamOwner, contentLength: number | undefined) {
+    this.#missingBytes = contentLength;
     this.id = id;
     this.#owner = owner;
   }
@@ -65,12 +69,21 @@ export class Http2Stream implements Outgoing {
   onRequestData(bytes: Buffer | undefined, frameBytes: number, isLast: boolean): void {
     if (this.#isClosed) return;
     this.#receivedBytes += frameBytes;
+    const missing =
+      this.#missingBytes === undefined ? 0 : (this.#missingBytes -= bytes?.length ?? 0);
     if (this.#hasRequestEnded) this.reset('STREAM_CLOSED');
     else if (this.#receivedBytes > STREAM_WINDOW_BYTES) this.reset('FLOW_CONTROL_ERROR');
+    else if (missing < 0 || (isLast && missing > 0)) this.reset('PROTOCOL_ERROR');
     this.#hasRequestEnded = isLast;
     if (bytes !== undefined && bytes.length > 0) this.handler?.onData(bytes);
     if (isLast) this.handler?.onEnd();
     else this.#replenish();
+  }
+
+  /** Handles a further header block. Valid trailers end the request, and gRPC has no use for their fields. */
+  onRequestTrailers(areValid: boolean): void {
+    if (areValid || this.#hasRequestEnded) this.onRequestData(undefined, 0, true);
+    else this.reset('PROTOCOL_ERROR');
   }
 
   onQueueEmpty(): void {
@@ -83,7 +96,8 @@ export class Http2Stream implements Outgoing {
   }
 
   reset(code: ErrorCode): void {
-    this.#owner.sender.word(FRAME.RST_STREAM, this.id, ERROR_CODE[code]);
+    if (this.#isClosed) return;
+    this.#owner.sendReset(this.id, code);
     this.close();
   }
 

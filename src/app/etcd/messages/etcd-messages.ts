@@ -229,6 +229,10 @@ function clusterMessages(header: FieldSpec) {
       errors: [8, 'string', REPEATED],
       dbSizeInUse: [9, 'int', { json: 'dbSizeInUse' }],
     }),
+    healthRequest: message({ service: [1, 'string'] }),
+    healthResponse: message({
+      status: [1, ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN']],
+    }),
     alarmRequest: message({ action: [1, ['GET', 'ACTIVATE', 'DEACTIVATE']] }),
     authenticateRequest: message({ name: [1, 'string'], password: [2, 'string'] }),
     authenticateResponse: message({ header, token: [2, 'string'] }),

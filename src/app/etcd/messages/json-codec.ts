@@ -14,7 +14,7 @@ const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 /** These bound what `JSON.parse` allocates, which happens before the parts of the request are counted. */
 const CONTAINERS_MAX = 4 * PARTS_MAX;
-const COMMAS_MAX = 8 * PARTS_MAX;
+const COMMAS_MAX = 131_072;
 const PIECE_CHARS = 64 * 1024;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs;
 
@@ -78,6 +78,7 @@ export function decodeJson(type: MessageType, text: string, parts: PartCount): M
   return messageOf(type, parsed, parts);
 }
 
+/** As in protobuf, an unknown number in a list of enums is ignored. */
 function messageOf(type: MessageType, object: object, parts: PartCount): Message {
   const message = type.create();
   for (const [name, value] of Object.entries(object as Message)) {
@@ -87,8 +88,9 @@ function messageOf(type: MessageType, object: object, parts: PartCount): Message
     for (const element of field.isRepeated ? (value as unknown[]) : [value]) {
       if (field.isRepeated || field.kind === 'message') parts.add();
       const decoded = valueOf(field, element, parts);
-      if (decoded === undefined) throw invalidValue(field);
-      type.set(message, field, decoded);
+      if (decoded !== undefined) type.set(message, field, decoded);
+      else if (!(field.isRepeated && field.kind === 'enum' && Number.isInteger(element)))
+        throw invalidValue(field);
     }
   }
   return message;

@@ -149,6 +149,9 @@ export function tooManyParts(): EtcdError {
   return new EtcdError('INVALID_ARGUMENT', 'etcdserver: too many operations in txn request');
 }
 
+/** A call that breaks the rules of its encoding. As in etcd, gRPC reports it as `INTERNAL` instead. */
+export class MalformedRequest extends EtcdError {}
+
 export function malformed(problem: string): EtcdError {
-  return new EtcdError('INVALID_ARGUMENT', `the request is malformed: ${problem}`);
+  return new MalformedRequest('INVALID_ARGUMENT', `the request is malformed: ${problem}`);
 }

@@ -128,7 +128,10 @@ export abstract class Call
       if (!isCharged) throw etcdError('overloaded');
       this.#ownBytes = CALL_BYTES;
       if (this.#options.needsLeader && !host.hasLeader()) throw etcdError('noLeader');
-      if (login === 'none') return;
+      if (login === 'none') {
+        this.#requests = this.method.stream?.(this, this);
+        return;
+      }
       const grant = host.login.admit(this.client, this.#options.token, login === 'renewal');
       this.#then(grant, this.#onAdmitted);
     } catch (error) {
@@ -222,6 +225,14 @@ export abstract class Call
     this.#requests = this.method.stream?.(this, this);
   };
 
+  /** `check` runs too seldom to keep a request from taking effect after its deadline. */
+  #requireTimeLeft(): void {
+    const { timeoutMs } = this.#options;
+    if (timeoutMs === Infinity) return;
+    if (this.#host.env.clock.monotonicMs() - this.#startMs >= timeoutMs)
+      throw etcdError('deadline');
+  }
+
   #renewLogin(): void {
     if (this.#grant === undefined) return;
     this.#grant = this.#host.login.renew(this.client, this.#options.token, this.#grant);
@@ -264,6 +275,7 @@ export abstract class Call
       return;
     }
     this.#renewLogin();
+    this.#requireTimeLeft();
     this.#then(this.#requests.onRequest(request as never), () => (this.#decodedBytes = 0));
   }
 
@@ -280,7 +292,10 @@ export abstract class Call
     // The request may arrive long after the headers, with which the call logged in.
     const grant =
       this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
-    const result = thenMaybe(grant, () => unary(request as never, this));
+    const result = thenMaybe(grant, () => {
+      this.#requireTimeLeft();
+      return unary(request as never, this);
+    });
     this.#then(result, (response) => {
       // From here on, the response is charged as output.
       this.memory.clear();

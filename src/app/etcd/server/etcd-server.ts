@@ -16,6 +16,7 @@ import type { ConnectionHost } from './etcd-connection.ts';
 import { EtcdConnection } from './etcd-connection.ts';
 import type { EtcdLoginOptions } from './etcd-login.ts';
 import { EtcdLogin } from './etcd-login.ts';
+import { Health } from './health.ts';
 import type { Services } from './methods.ts';
 import { Methods, RAFT_TERM } from './methods.ts';
 import { OpenCalls } from './open-calls.ts';
@@ -63,6 +64,7 @@ export class EtcdServer {
     const clusterId = createHash('sha256').update(options.clusterId).digest().readUIntBE(0, 6);
     let header = { clusterId, memberId: options.nodeId, revision: 0, raftTerm: RAFT_TERM };
     const refusals = { env, wrongTries: options.login.host.mistakes };
+    const health = new Health(env.scheduler, () => isReady() && hasLeader());
     this.#env = env;
     this.#calls = new OpenCalls(env.counters);
     this.#buffers = new ConnectionBuffers(env, memory, {
@@ -77,7 +79,7 @@ export class EtcdServer {
       env,
       memory,
       login,
-      methods: new Methods({ api, login, members }),
+      methods: new Methods({ api, login, members, health }),
       calls: this.#calls,
       headerAt: (revision) =>
         header.revision === revision ? header : (header = { ...header, revision }),

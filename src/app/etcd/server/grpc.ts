@@ -6,7 +6,7 @@ import type { HeaderField } from '../http2/hpack.ts';
 import { encodeHeaders } from '../http2/hpack.ts';
 import type { Http2Stream } from '../http2/http2-stream.ts';
 import type { PartCount } from '../messages/message-type.ts';
-import { malformed } from '../messages/message-type.ts';
+import { MalformedRequest, malformed } from '../messages/message-type.ts';
 import { decodeProtobuf } from '../messages/protobuf-decoder.ts';
 import { GRPC_PREFIX_BYTES, ProtobufEncoder } from '../messages/protobuf-encoder.ts';
 import type { CallHost, CallOptions } from './call.ts';
@@ -19,6 +19,7 @@ import { unsupportedCall } from './methods.ts';
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
 /** With this many bytes, percent-encoded, the trailers still fit into one frame. */
 const STATUS_TEXT_BYTES_MAX = 4096;
+const GRPC_CONTENT_TYPE = /^application\/grpc(?:$|[+;])/i;
 const RESPONSE_HEADERS = { ':status': '200', 'content-type': 'application/grpc' };
 const TIMEOUT_UNITS_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -42,7 +43,8 @@ export function serveGrpc(
   fields: readonly HeaderField[],
 ): void {
   let path = '';
-  let isPost = false;
+  let verb = '';
+  let mayCompress = false;
   let isGrpc = false;
   let isFromBrowser = false;
   let token = '';
@@ -50,19 +52,20 @@ export function serveGrpc(
   let timeoutMs = Infinity;
   for (const { name, value } of fields) {
     if (name === ':path') path = value;
-    else if (name === ':method') isPost = value === 'POST';
-    else if (name === 'content-type')
-      isGrpc = value === 'application/grpc' || value === 'application/grpc+proto';
+    else if (name === ':method') verb = value;
+    else if (name === 'content-type') isGrpc = GRPC_CONTENT_TYPE.test(value);
+    else if (name === 'grpc-encoding') mayCompress = value !== 'identity' && value !== '';
     else if (name === 'token' || name === 'authorization') token = tokenOf(value);
     else if (name === 'hasleader') needsLeader = value === 'true';
     else if (name === 'grpc-timeout') timeoutMs = timeoutOf(value);
     else if (name === 'origin') isFromBrowser = true;
   }
-  if (!isPost || !isGrpc || isFromBrowser) {
+  if (verb !== 'POST' || !isGrpc || isFromBrowser) {
     stream.sendHeaders(encodeHeaders({ ':status': '415', 'content-type': 'text/plain' }));
-    stream.sendData(
-      Buffer.from('HTTP/2 serves only gRPC here: use HTTP/1.1 for the JSON gateway\n'),
-    );
+    if (verb !== 'HEAD')
+      stream.sendData(
+        Buffer.from('HTTP/2 serves only gRPC here: use HTTP/1.1 for the JSON gateway\n'),
+      );
     stream.end(encodeHeaders({ 'grpc-status': String(GRPC_STATUS.UNIMPLEMENTED) }));
     return;
   }
@@ -76,6 +79,7 @@ export function serveGrpc(
     return;
   }
   const call = new GrpcCall(host, client, method, { token, needsLeader, timeoutMs }, stream);
+  call.mayCompress = mayCompress;
   stream.handler = call;
   call.start();
 }
@@ -98,13 +102,16 @@ function statusOf(error: EtcdError | undefined): Record<string, string> {
       /[^ -$&-~]/g,
       (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0').toUpperCase()}`,
     );
-  const status = { 'grpc-status': String(GRPC_STATUS[error.status]), 'grpc-message': text.trim() };
+  const code = GRPC_STATUS[error instanceof MalformedRequest ? 'INTERNAL' : error.status];
+  const status = { 'grpc-status': String(code), 'grpc-message': text.trim() };
   return error.status === 'UNIMPLEMENTED'
     ? { ...status, 'grpc-accept-encoding': 'identity' }
     : status;
 }
 
 class GrpcCall extends Call {
+  /** Whether the client has named a compression. It may still send uncompressed messages. */
+  mayCompress = false;
   readonly #stream: Http2Stream;
   #hasSentHeaders = false;
 
@@ -122,6 +129,8 @@ class GrpcCall extends Call {
   protected measure(input: Buffer, bytesMax = MESSAGE_BYTES_MAX): number {
     if (input.length < GRPC_PREFIX_BYTES) return 0;
     if (input[0] !== 0) {
+      if (input[0] !== 1 || !this.mayCompress)
+        throw malformed('its compression flag does not match grpc-encoding');
       throw new EtcdError(
         'UNIMPLEMENTED',
         'compressed requests are not supported: turn off compression in the client',

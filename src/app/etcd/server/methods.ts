@@ -7,6 +7,7 @@ import { etcdMessages } from '../messages/etcd-messages.ts';
 import type { MessageType } from '../messages/message-type.ts';
 import { etcdError } from './errors.ts';
 import type { Client, EtcdLogin } from './etcd-login.ts';
+import type { Health } from './health.ts';
 import type { Members } from './members.ts';
 
 /** Kubernetes asks for watch progress only from this version on. */
@@ -37,6 +38,7 @@ export interface Services {
   readonly api: EtcdApi;
   readonly login: EtcdLogin;
   readonly members: Pick<Members, 'list'>;
+  readonly health: Health;
 }
 
 const NO_REVISION = { revision: 0 };
@@ -51,7 +53,7 @@ export class Methods {
       ...nodeMethods(services),
     ]) {
       this.#byGrpcPath.set(`/${grpcPath}`, method);
-      this.#byGatewayPath.set(gatewayPath, method);
+      if (gatewayPath !== undefined) this.#byGatewayPath.set(gatewayPath, method);
     }
   }
 
@@ -67,7 +69,7 @@ export class Methods {
   }
 }
 
-type Route = readonly [grpcPath: string, gatewayPath: string, method: Method];
+type Route = readonly [grpcPath: string, gatewayPath: string | undefined, method: Method];
 
 function unary(
   request: MessageType,
@@ -118,7 +120,7 @@ function storeMethods({ api }: Services): readonly Route[] {
   ];
 }
 
-function nodeMethods({ api, login, members }: Services): readonly Route[] {
+function nodeMethods({ api, login, members, health }: Services): readonly Route[] {
   const m = etcdMessages();
   const open = { login: 'none' } as const;
   const status = unary(m.empty, m.statusResponse, (request: object, call) =>
@@ -168,6 +170,16 @@ function nodeMethods({ api, login, members }: Services): readonly Route[] {
       'etcdserverpb.Auth/AuthStatus',
       'auth/status',
       unary(m.empty, m.authStatusResponse, authStatus, open),
+    ],
+    [
+      'grpc.health.v1.Health/Check',
+      undefined,
+      unary(m.healthRequest, m.healthResponse, health.check.bind(health), open),
+    ],
+    [
+      'grpc.health.v1.Health/Watch',
+      undefined,
+      streaming(m.healthRequest, m.healthResponse, health.watch.bind(health), 'none'),
     ],
   ];
 }
