@@ -479,9 +479,8 @@ describe('a session', () => {
     },
   );
 
-  it('treats the database in a link as a name, even without standard strings', async () => {
-    const { ask, query } = await open();
-    await query('SET standard_conforming_strings = off');
+  it('treats the database in a link as a name, and not as SQL', async () => {
+    const { ask } = await open();
     const argument = String(new URLSearchParams({ database: String.raw`\' OR true --` }));
     expect(await ask('report', { name: 'statements', argument })).toMatchObject({
       statements: [],

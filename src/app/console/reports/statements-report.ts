@@ -1,10 +1,10 @@
 /** Computes the Statements tab from `pg_stat_queries` and `pg_stat_index_suggestions`, which check the privileges. */
 import { describeCondition } from '../../../../sql/errors/condition-names.ts';
+import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import { shortenStatement } from '../../../base/shorten-statement.ts';
 import type { ReportPorts } from './report.ts';
 import type { IndexSuggestion, StatementSummary, StatementsReport } from './statements-types.ts';
 import type { Row, Viewer } from './viewer.ts';
-import { literalOf } from './viewer.ts';
 
 const STATEMENTS_MAX = 100;
 const SUGGESTIONS_MAX = 20;
@@ -62,7 +62,7 @@ export async function statementsReport(
 ): Promise<StatementsReport> {
   const choices = new URLSearchParams(argument);
   const database = choices.get('database')?.replaceAll('\0', '');
-  const ofDatabase = database === undefined ? 'true' : `d.datname = ${literalOf(database)}`;
+  const ofDatabase = database === undefined ? 'true' : `d.datname = ${quoteLiteral(database)}`;
   const prefix = choices.get('window') === 'total' ? '' : 'recent_';
   const rows = (await viewer.rows('Statements', statementsQuery(prefix, ofDatabase))) ?? [];
   const needs = widened(

@@ -16,11 +16,6 @@ const REPORT_LIMITS: ResultLimits = { rows: 50_000, size: 16 << 20 };
 /** Pins the search path, so that no object created by another role runs with the viewer's privileges. */
 const SAFE_SEARCH_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
 
-/** Quotes a string so that it is safe whatever `standard_conforming_strings` is, which a database's owner can set. */
-export function literalOf(value: string): string {
-  return `E'${value.replaceAll(/['\\]/g, '$&$&')}'`;
-}
-
 export class Viewer {
   readonly #client: PromptClient;
   readonly #inspector: SqlInspector;
