@@ -407,7 +407,7 @@ export class QuorateSession implements Session {
     this.#begin();
     this.#ctx.shared.env.counters.sqlStatements++;
     const { block, query, recorder, settings } = this.#ctx;
-    const statement = new BlockStatement(settings.config.clientUser, query);
+    const statement = new BlockStatement(settings.config.clientUser, block, query);
     this.#ctx.statement = statement;
     const lastAdvisor = block?.lastAdvisor;
     let source: StatementSource | undefined;
@@ -545,7 +545,8 @@ export class QuorateSession implements Session {
     if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
       throw ctx.block.abortedBy ?? inFailedTransaction();
     const { start, end } = job.parsed;
-    const statement = new BlockStatement(ctx.settings.config.clientUser, job.text, start, end);
+    const { clientUser } = ctx.settings.config;
+    const statement = new BlockStatement(clientUser, ctx.block, job.text, start, end);
     ctx.statement = statement;
     this.#transactionTimeout.update();
     const timer = this.#startTimer();

@@ -3,27 +3,18 @@
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
 import type { TxnStatement } from '../../../src/base/kv/kv-client.ts';
-import { hidePasswords } from '../../../src/base/hide-passwords.ts';
-import { shortenStatement } from '../../../src/base/shorten-statement.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
-import { LruCache } from '../node/lru-cache.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 import type { ReadAdvisor } from '../../../src/base/kv/read-advisor.ts';
 
-/** Longer texts are shortened, because the read set keeps the statement until the transaction ends. */
+/**
+ * The read set keeps a statement until its transaction ends. A longer text is therefore cut, unless its message fits
+ * the two limits below. Shortening it by its lists would take too long for every statement, so that waits for a
+ * conflict.
+ */
 const TEXT_MAX = 1024;
-/** Only this much of a text is examined. A long INSERT is a list of rows, which is not worth the time. */
-const EXAMINED_MAX = 32 * 1024;
-const INSERT_EXAMINED_MAX = 2048;
-const SHORTENED_MAX = 128;
-
-interface Shortened {
-  readonly text: string;
-  readonly hadPasswordWord: boolean;
-}
-
-/** ORMs send the same long texts again and again. */
-const shortened = new LruCache<string, Shortened>(SHORTENED_MAX);
+const WHOLE_MESSAGE_MAX = 64 * 1024;
+const WHOLE_PER_BLOCK_MAX = 512 * 1024;
 
 /** Implemented by `StatementAdvisor`. */
 export interface PlanAwareAdvisor extends ReadAdvisor {
@@ -39,8 +30,6 @@ export interface PlanAwareAdvisor extends ReadAdvisor {
 
 export class BlockStatement {
   readonly text: string;
-  /** True if the text was shortened and contained the word `password`, perhaps in a column list that is now gone. */
-  readonly hadPasswordWord: boolean;
   /** The role that the client acted as when the statement began. */
   readonly user: CurrentUser;
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
@@ -48,29 +37,24 @@ export class BlockStatement {
   upcomingLocks: TxnStatement['upcomingLocks'];
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */
-  constructor(user: CurrentUser, source: string, start = 0, end = source.length) {
+  constructor(
+    user: CurrentUser,
+    block: { keptTextLength: number } | undefined,
+    source: string,
+    start = 0,
+    end = source.length,
+  ) {
     this.user = user;
-    const text = source.slice(start, end);
-    const short = text.length > TEXT_MAX ? shorten(text, source) : undefined;
-    this.text = short?.text ?? (source.length > TEXT_MAX ? copyOf(text) : text);
-    this.hadPasswordWord = short?.hadPasswordWord ?? false;
+    if (end - start > TEXT_MAX && source.length <= WHOLE_MESSAGE_MAX) {
+      const keptLength = (block?.keptTextLength ?? 0) + source.length;
+      if (keptLength <= WHOLE_PER_BLOCK_MAX) {
+        if (block !== undefined) block.keptTextLength = keptLength;
+        this.text = source.slice(start, end);
+        return;
+      }
+    }
+    const text = source.slice(start, Math.min(end, start + TEXT_MAX));
+    // A slice keeps its whole source alive, so a piece of a long message is copied.
+    this.text = source.length > TEXT_MAX ? Buffer.from(text).toString() : text;
   }
-}
-
-function shorten(text: string, source: string): Shortened {
-  const isCached = source.length <= EXAMINED_MAX;
-  const known = isCached ? shortened.get(text) : undefined;
-  if (known !== undefined) return known;
-  const examined = text.slice(0, /^\s*insert\b/i.test(text) ? INSERT_EXAMINED_MAX : EXAMINED_MAX);
-  const short = {
-    text: copyOf(shortenStatement(hidePasswords(examined), TEXT_MAX)),
-    hadPasswordWord: /\bpassword\b/i.test(examined),
-  };
-  if (isCached) shortened.set(text, short);
-  return short;
-}
-
-/** A slice keeps its whole source alive. */
-function copyOf(text: string): string {
-  return Buffer.from(text).toString();
 }

@@ -28,9 +28,11 @@ import { replayFailureOf } from './replay-failure.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { newestIn } from '../../catalog/store/txn-catalog.ts';
 import { hidePasswords, mayContainPassword } from '../../../src/base/hide-passwords.ts';
+import { shortenStatement } from '../../../src/base/shorten-statement.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;
+const STATEMENT_SHOWN_MAX = 1024;
 
 const ADVICE = {
   row: 'Read the row with SELECT ... FOR UPDATE, so that other writers wait. If it may not exist yet, use INSERT ... ON CONFLICT.',
@@ -153,14 +155,17 @@ function tableName(ctx: SessionWith<'shared.catalogCache'>, id: number): string 
   return table === undefined ? `the table with OID ${id}` : `table "${table.name}"`;
 }
 
+function shownText(ctx: SessionWith<'shared.statementCounts'>, statement: BlockStatement): string {
+  return shortenStatement(withoutPasswords(ctx, statement), STATEMENT_SHOWN_MAX);
+}
+
 /** Applications log their errors, so a statement that may contain a password is shown without its constants. */
-function shownText(
+function withoutPasswords(
   { shared }: SessionWith<'shared.statementCounts'>,
-  { text, hadPasswordWord }: BlockStatement,
+  { text }: BlockStatement,
 ): string {
   if (mayContainPassword(text)) return hidePasswords(text.trim());
-  const hasWord = hadPasswordWord || /\bpassword\b/i.test(text);
-  return hasWord ? shared.statementCounts.names.ofText(text).text : text.trim();
+  return /\bpassword\b/i.test(text) ? shared.statementCounts.names.ofText(text).text : text.trim();
 }
 
 /**

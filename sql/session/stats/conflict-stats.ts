@@ -2,6 +2,7 @@
  * Conflict statistics of one node, by role, normalized statement, table and cause. This is the node's share of
  * `pg_stat_conflicts`. The statistics are kept in memory. At the limit, the entry with the oldest event is evicted.
  */
+import { shortenStatement } from '../../../src/base/shorten-statement.ts';
 import type { ConflictCause } from '../conflicts/conflict-site.ts';
 
 const ENTRIES_MAX = 1000;
@@ -34,7 +35,8 @@ export class ConflictStats {
   readonly #entries = new Map<string, ConflictStatsEntry>();
 
   add(entry: ConflictStatsEntry): void {
-    addEntry(this.#entries, { ...entry, text: entry.text.slice(0, TEXT_MAX) });
+    const text = this.#entries.get(keyOf(entry))?.text ?? shortenStatement(entry.text, TEXT_MAX);
+    addEntry(this.#entries, { ...entry, text });
     const [oldest] = this.#entries.keys();
     if (this.#entries.size > ENTRIES_MAX && oldest !== undefined) this.#entries.delete(oldest);
   }
@@ -48,9 +50,13 @@ export class ConflictStats {
   }
 }
 
+function keyOf({ user, database, id, tableId, cause }: ConflictStatsEntry): string {
+  return `${user} ${database} ${id} ${tableId ?? ''} ${cause ?? ''}`;
+}
+
 /** Adds an entry's counts to its sum in `sums`, and moves that sum to the end of the map. */
 export function addEntry(sums: Map<string, ConflictStatsEntry>, entry: ConflictStatsEntry): void {
-  const key = `${entry.user} ${entry.database} ${entry.id} ${entry.tableId ?? ''} ${entry.cause ?? ''}`;
+  const key = keyOf(entry);
   const known = sums.get(key);
   const counts = { ...known?.counts };
   for (const event of CONFLICT_EVENTS)

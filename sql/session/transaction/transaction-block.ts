@@ -98,6 +98,8 @@ export class TransactionBlock {
   log: BlockLog | undefined;
   /** The advisor of the block's last data statement, which is the context of the next one. */
   lastAdvisor: StatementAdvisor | undefined;
+  /** The total length of the long messages that the block's `BlockStatement`s keep. */
+  keptTextLength = 0;
   /** The cluster transaction inside `txn`, without the session's temporary objects. */
   readonly #clusterTxn: SessionTxn;
   #deferred: DeferredConstraints | undefined;

@@ -1,6 +1,7 @@
 /** Checks what a 40001 says, and what `pg_stat_conflicts` counts, on a cluster of three nodes. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ReadSet } from '../../../../cluster/gateway/reads/read-set.ts';
+import { BlockStatement } from '../../../../sql/session/conflicts/block-statement.ts';
 import { ConflictStats } from '../../../../sql/session/stats/conflict-stats.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';
@@ -74,6 +75,8 @@ describe('a 40001', () => {
     const columns = Array.from({ length: 200 }, (_, i) => `items.n AS n_${i}`).join(', ');
     const long = await conflictOf([`SELECT ${columns} FROM items WHERE id = 1`], BUMP);
     expect(long.detail).toContain('read by: SELECT items.n AS n_0, ... FROM items WHERE id = 1');
+    const { rows } = await writer.query('SELECT query FROM pg_stat_conflicts');
+    expect(rows).toEqual([{ query: 'SELECT items.n AS n_0, ... FROM items WHERE id = $1' }]);
     const login = `SELECT ${columns}, shelf AS password FROM items WHERE id = 1 AND shelf <> 'secret'`;
     expect((await conflictOf([login], BUMP)).detail).toMatch(/WHERE id = \$1 AND shelf <> \$2$/m);
   });
@@ -245,4 +248,14 @@ it('a node evicts the conflict statistics with the oldest event', () => {
   }
   expect(stats.all()).toHaveLength(1000);
   expect(stats.all().find(({ id }) => id === 'hot')?.counts.retries).toBe(1500);
+});
+
+it('a block keeps only a bounded amount of long texts', () => {
+  const [user, block] = [{ oid: 10, name: 'a', isSuperuser: true }, { keptTextLength: 0 }];
+  const text = 'x'.repeat(60_000);
+  const lengths = Array.from(
+    { length: 10 },
+    () => new BlockStatement(user, block, text).text.length,
+  );
+  expect(lengths.slice(7)).toEqual([60_000, 1024, 1024]);
 });
