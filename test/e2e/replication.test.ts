@@ -9,6 +9,7 @@ import { wantsProgram } from '../support/real-postgres.ts';
 import { testColumnTypes } from './replication/column-types.ts';
 import { testConsumers } from './replication/consumers.ts';
 import { testCrashes } from './replication/crashes.ts';
+import { testMigrationCheck } from './replication/migration-check.ts';
 import { testMigrationFailures } from './replication/migration-failures.ts';
 import { testMigration } from './replication/migration.ts';
 import { testPluginOutput } from './replication/plugin-output.ts';
@@ -43,6 +44,7 @@ describe.runIf(versions.includes('15'))('logical replication', () => {
   // A migration changes roles in a long transaction, which would hold up the other tests' schema changes.
   describe('alone', () => {
     testMigration(shared, versions);
+    describe('quorate migrate --check', () => testMigrationCheck(shared, versions));
     describe('quorate migrate', () => testMigrationFailures(shared));
   });
 

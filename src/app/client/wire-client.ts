@@ -94,8 +94,17 @@ export class WireClient {
 
   /** Returns the type OIDs that the server infers for a statement's parameters. */
   async parameterTypes(text: string): Promise<readonly number[]> {
+    return (await this.#prepare(text)).parameterTypes;
+  }
+
+  /** Returns the result columns of a statement without running it. */
+  async describe(text: string): Promise<Pick<QueryResult, 'columns' | 'types'>> {
+    return (await this.#prepare(text)).results[0] ?? openResult();
+  }
+
+  #prepare(text: string): Promise<Pending> {
     const messages = [serialize.parse({ text }), serialize.describe({ type: 'S' })];
-    return (await this.#exchange(Buffer.concat([...messages, serialize.sync()]))).parameterTypes;
+    return this.#exchange(Buffer.concat([...messages, serialize.sync()]));
   }
 
   /** Runs one statement through the extended query protocol, with parameters in text format. */

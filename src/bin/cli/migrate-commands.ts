@@ -39,6 +39,11 @@ const START_FLAGS = {
     isRepeatable: true,
   },
   'skip-rows': SKIP_ROWS,
+  accept: {
+    value: 'function',
+    description: 'Copy a function although its body would fail. Use its name from the report.',
+    isRepeatable: true,
+  },
   'pg-dump': {
     value: 'file',
     description: 'The pg_dump program, with pg_restore beside it.',

@@ -22,6 +22,12 @@ const SCHEMA = `
   CREATE TABLE other_tags PARTITION OF "Tags" DEFAULT;
   INSERT INTO "Tags" VALUES ('a'), ('a'), ('b');
   CREATE MATERIALIZED VIEW tag_count AS SELECT count(*) FROM "Tags";
+  CREATE DOMAIN amount AS int;
+  CREATE TABLE legacy (id int PRIMARY KEY, n int, p amount, note text);
+  INSERT INTO legacy VALUES (1, -1, 1), (2, 1, -1);
+  ALTER TABLE legacy ADD CONSTRAINT above CHECK (n > 0) NOT VALID;
+  COMMENT ON CONSTRAINT above ON legacy IS 'since May';
+  ALTER DOMAIN amount ADD CHECK (VALUE > 0) NOT VALID;
   CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING`;
 
 /** Inserts into whichever database accepts writes, as an application behind a failover proxy would. */
@@ -101,7 +107,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
 
     await old.query('ALTER TABLE other_tags REPLICA IDENTITY FULL');
     const started = await migrate(0, 'start', ...pgDump, '--skip', 'rule public.orders keep');
-    expect(started).toContain('The checksums are equal: 3 tables');
+    expect(started).toContain('The checksums are equal: 4 tables');
     expect(await target.value('TABLE tag_count')).toBe('3');
     const verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'moving_app'";
     expect(await target.value(verifier)).toBe(await old.value(verifier));
@@ -118,6 +124,8 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     expect(undone).toContain('the row (tag)=(b) is missing in PostgreSQL');
     expect(undone).toContain('The cut-over was undone.');
     await writer.moveTo(old);
+    // This sends the value that violates the domain's constraint once more.
+    await old.query("UPDATE legacy SET note = 'old' WHERE id = 2");
     await target.query(`DELETE FROM "Tags" WHERE tag = 'b'; INSERT INTO "Tags" VALUES ('b')`);
 
     // The hook kills the command as soon as the cut-over is decided. The second run completes it.
@@ -133,6 +141,9 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     ]);
     expect(await killed.exit, killed.output).toBeNull();
     await writer.moveTo(target);
+    const checks = `SELECT conname, convalidated, obj_description(oid, 'pg_constraint') FROM pg_constraint
+      WHERE conname IN ('above', 'amount_check') ORDER BY 1`;
+    expect(await target.query(checks)).toEqual(await old.query(checks));
     await expect(old.query('INSERT INTO orders DEFAULT VALUES')).rejects.toThrow();
     await old.query(`BEGIN READ WRITE; INSERT INTO "Tags" VALUES ('late'); COMMIT`);
     const completed = await migrate(1, 'cutover');
@@ -140,7 +151,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     expect(completed).toContain('written to PostgreSQL after the pause');
     await old.query(`BEGIN READ WRITE; DELETE FROM "Tags" WHERE tag = 'late'; COMMIT`);
 
-    expect(await migrate(0, 'back', ...patiently)).toContain('The checksums are equal: 3 tables');
+    expect(await migrate(0, 'back', ...patiently)).toContain('The checksums are equal: 4 tables');
     await writer.moveTo(old);
     await writer.stop();
     const stored = (await old.query('SELECT id FROM orders')).flat();

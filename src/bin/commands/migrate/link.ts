@@ -10,6 +10,7 @@ import type { Migration } from './migration.ts';
 import { waitUntil } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
 import { listTables } from './relations.ts';
+import { withholdDomainChecks } from './schema/unvalidated-checks.ts';
 import type { Server, ServerName } from './server.ts';
 import { MigrationError, StatementError } from './server.ts';
 
@@ -103,7 +104,10 @@ export class Link {
 
   /** Lets the subscription run, after an error or after an interrupted comparison or cut-over. */
   async resume(): Promise<void> {
-    if (this.subscriber.name === 'Quorate') await this.alter('SET (stop_lsn = NONE)');
+    if (this.subscriber.name === 'Quorate') {
+      await withholdDomainChecks(this.subscriber);
+      await this.alter('SET (stop_lsn = NONE)');
+    }
     await this.alter('ENABLE');
   }
 

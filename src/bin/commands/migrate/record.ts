@@ -120,8 +120,14 @@ export async function saveValue(quorate: Queries, name: string, value: unknown):
   );
 }
 
-export async function loadValue(quorate: Queries, name: string): Promise<unknown> {
+/** Throws if the value is missing, unless `otherwise` is given. */
+export async function loadValue(
+  quorate: Queries,
+  name: string,
+  otherwise?: unknown,
+): Promise<unknown> {
   const text = await quorate.value(`SELECT value FROM ${TABLE} WHERE name = ${quoteLiteral(name)}`);
   if (text !== undefined) return JSON.parse(text);
+  if (otherwise !== undefined) return otherwise;
   throw new MigrationError(`the table ${TABLE} in Quorate has lost its row "${name}"`);
 }

@@ -34,6 +34,7 @@ export function runStart(url: string, flags: StartFlags): Promise<number> {
       isCheckOnly: flags.check,
       pgDump: flags['pg-dump'],
       skip: flags.skip ?? [],
+      accept: flags.accept ?? [],
       skipRows: flags['skip-rows'] ?? [],
     });
   return run(url, flags, flags.check ? step : exclusive(step));

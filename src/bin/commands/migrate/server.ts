@@ -70,6 +70,11 @@ export class StatementError extends MigrationError {
   }
 }
 
+export interface ResultColumn {
+  readonly name: string;
+  readonly typeOid: number;
+}
+
 /** Runs simple queries. A NULL is returned as an empty string. */
 export abstract class Queries {
   abstract readonly name: ServerName;
@@ -90,6 +95,15 @@ export abstract class Queries {
           string
         >,
     );
+  }
+
+  /** Compiles a statement without running it, and returns its result columns. */
+  async describe(sql: string): Promise<ResultColumn[]> {
+    const client = await this.client();
+    const { columns, types } = await client.describe(sql).catch((error: unknown) => {
+      throw new StatementError(this.name, error);
+    });
+    return columns.map((name, i) => ({ name, typeOid: types[i]?.[0] ?? 0 }));
   }
 
   async run(sql: string): Promise<void> {

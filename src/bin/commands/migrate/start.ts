@@ -1,6 +1,6 @@
 /** Brings Quorate up to date with PostgreSQL. A later run continues where an earlier one has stopped. */
 import { formatFindings, hasProblem } from './check/findings.ts';
-import { checkPublishing } from './check/table-checks.ts';
+import { checkPublishing, checkReferences } from './check/table-checks.ts';
 import { whileWaitingForTransactions } from './compare/snapshots.ts';
 import { verify } from './compare/verify.ts';
 import { Link } from './link.ts';
@@ -18,6 +18,7 @@ import {
   saveFingerprint,
   takeFingerprint,
 } from './schema/fingerprint.ts';
+import { addWithheldChecks } from './schema/unvalidated-checks.ts';
 import { MigrationError } from './server.ts';
 import { describePhase } from './status.ts';
 
@@ -42,6 +43,7 @@ export async function start(migration: Migration, options: SchemaOptions): Promi
     }
     await awaitCopy(migration, link);
     await link.catchUp(migration.signal);
+    await addWithheldChecks(postgres, quorate, 'TABLE');
     await refreshMaterializedViews(migration, postgres, quorate);
     await analyze(migration);
     record = await updateRecord(quorate, record, { phase: 'replicating' });
@@ -82,6 +84,11 @@ export async function refresh(
   const fingerprint = await takeFingerprint(publisher);
   await requireSameTables(migration, excluded);
   const findings = await checkPublishing(publisher, excluded);
+  const advice = `Name the referring table with --skip-rows too, or drop the foreign key in ${subscriber.name}.`;
+  if (skipRows.length > 0)
+    findings.push(
+      ...(await checkReferences(subscriber, excluded)).map((each) => ({ ...each, advice })),
+    );
   if (hasProblem(findings))
     throw new MigrationError(`nothing was changed.\n${formatFindings(findings)}`);
 

@@ -9,7 +9,8 @@ import type { Link } from './link.ts';
 import type { Migration } from './migration.ts';
 import { counted, listed, withTimeLimit } from './migration.ts';
 import { listRelations } from './relations.ts';
-import { requireUnchangedSchema } from './schema/fingerprint.ts';
+import { requireUnchangedSchema, saveFingerprint, takeFingerprint } from './schema/fingerprint.ts';
+import { addWithheldChecks } from './schema/unvalidated-checks.ts';
 import { SequenceCopier } from './sequences.ts';
 import type { Server } from './server.ts';
 import { MigrationError } from './server.ts';
@@ -133,6 +134,11 @@ export class WritePause {
     this.#step = 'ending the replication';
     // Disabled before the other slot exists, so that no change can return to its origin.
     await link.alter('DISABLE');
+    if (
+      subscriber.name === 'Quorate' &&
+      (await addWithheldChecks(publisher, subscriber, 'DOMAIN')) > 0
+    )
+      await saveFingerprint(subscriber, subscriber.name, await takeFingerprint(subscriber));
     if (checksums !== 'never')
       await Promise.all([snapshots.postgres, snapshots.quorate].map(takeSnapshot));
 

@@ -22,6 +22,11 @@ export function warning(...[object, text, advice, sql]: Details): Finding {
   return { severity: 'warning', object, text, advice, sql };
 }
 
+/** Quotes an object's name for a command line. */
+export function shellArgument(text: string): string {
+  return `'${text.replaceAll("'", String.raw`'\''`)}'`;
+}
+
 export function hasProblem(findings: readonly Finding[]): boolean {
   return findings.some(({ severity }) => severity === 'problem');
 }

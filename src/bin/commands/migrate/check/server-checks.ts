@@ -12,7 +12,6 @@ const VERSION_MAX = 18;
 /** One slot and sender for the subscription, and one for the snapshot of a comparison. */
 const SLOTS_NEEDED = 2;
 const SERVER = 'the PostgreSQL server';
-const CODE_POINT_LOCALES = /^(?:C|POSIX|C\.UTF-?8|PG_UNICODE_FAST)$/i;
 
 /** The name under which `--skip` leaves the large objects behind. */
 export const LARGE_OBJECTS = 'large objects';
@@ -122,16 +121,6 @@ export async function checkDatabase(
     const text = `Its text is converted from ${encoding} to UTF-8.`;
     findings.push(warning(object, text, 'Set client_encoding in clients that do not use UTF-8.'));
   }
-  const locale = await sortingLocale(postgres);
-  if (locale !== undefined) {
-    findings.push(
-      warning(
-        object,
-        `It sorts text by the locale ${locale}. Quorate sorts by code point, so "Z" comes before "a".`,
-        'Where the order matters, give the column or the ORDER BY an ICU collation such as "en-x-icu".',
-      ),
-    );
-  }
   if (
     !skipped.includes(LARGE_OBJECTS) &&
     (await has('EXISTS (SELECT FROM pg_largeobject_metadata)'))
@@ -145,16 +134,6 @@ export async function checkDatabase(
     );
   }
   return findings;
-}
-
-/** Returns the locale of the database's default collation, unless it sorts by code point. */
-export async function sortingLocale(postgres: Server): Promise<string | undefined> {
-  // The column for an ICU or built-in locale is missing or has another name, depending on the version.
-  const locale = await postgres.value(
-    `SELECT coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate::text)
-     FROM pg_database d WHERE datname = current_database()`,
-  );
-  return CODE_POINT_LOCALES.test(locale ?? '') ? undefined : locale;
 }
 
 export async function currentRole(server: Server): Promise<string> {

@@ -2,10 +2,11 @@
 import { quoteIdentifier } from '../../../../../sql/parser/print/print.ts';
 import type { Relation } from '../relations.ts';
 import { listRelations } from '../relations.ts';
-import type { Server } from '../server.ts';
+import type { Queries, Server } from '../server.ts';
 import type { Finding } from './findings.ts';
-import { problem, warning } from './findings.ts';
-import { currentRole, sortingLocale } from './server-checks.ts';
+import { problem, shellArgument, warning } from './findings.ts';
+import { sortingLocale } from './locale-checks.ts';
+import { currentRole } from './server-checks.ts';
 
 /** The conditions below are on the row `c` of `pg_class`. */
 const IDENTITY_INDEX = `SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
@@ -170,6 +171,38 @@ export async function checkTableContents(
   return findings;
 }
 
+/** Finds the foreign keys in `subscriber` that lead from a table with rows to one that stays empty. */
+export async function checkReferences(
+  subscriber: Queries,
+  empty: readonly string[],
+): Promise<Finding[]> {
+  if (empty.length === 0) return [];
+  const names = new Map(
+    (await listRelations(subscriber, "relkind = 'r'")).map(({ oid, name }) => [oid, name]),
+  );
+  const withPartitions = (table: string): string =>
+    `array_to_string(ARRAY(SELECT relid::oid FROM pg_partition_tree(${table})) || ${table}, ' ')`;
+  const keys = await subscriber.rows<'name' | 'referring' | 'referenced'>(
+    `SELECT nspname || '.' || relname || ' ' || conname AS name, ${withPartitions('conrelid')} AS referring,
+       ${withPartitions('confrelid')} AS referenced
+     FROM pg_constraint JOIN pg_class c ON c.oid = conrelid JOIN pg_namespace n ON n.oid = relnamespace
+     WHERE contype = 'f' AND conparentid = 0 ORDER BY 1`,
+  );
+  const tablesOf = (oids: string): string[] =>
+    oids.split(' ').flatMap((oid) => names.get(oid) ?? []);
+  return keys.flatMap(({ name, referring, referenced }) => {
+    const parent = tablesOf(referenced).find((table) => empty.includes(table));
+    const child = tablesOf(referring).find((table) => !empty.includes(table));
+    if (parent === undefined || child === undefined) return [];
+    const object = `fk constraint ${name}`;
+    return problem(
+      object,
+      `The foreign key refers to ${parent}, whose rows are left out. The rows of ${child} would violate it.`,
+      `Leave ${child} empty too, or leave the foreign key behind with --skip ${shellArgument(object)}.`,
+    );
+  });
+}
+
 /** Finds the tables that PostgreSQL could not keep up to date as a subscriber. */
 export async function checkSubscribing(
   postgres: Server,
@@ -191,6 +224,19 @@ export async function checkSubscribing(
         `table ${name}`,
         'The table has no key, and PostgreSQL cannot compare the values of one of its columns.',
         'Add a primary key, or an UPDATE or DELETE in Quorate stops the replication back to PostgreSQL.',
+      ),
+  );
+  await checker(
+    postgres,
+    excluded,
+    findings,
+  )(
+    `relkind = 'r' AND EXISTS (${COLUMNS} AND atttypid IN (SELECT contypid FROM pg_constraint WHERE NOT convalidated))`,
+    ({ name }) =>
+      warning(
+        `table ${name}`,
+        "A column's domain has a NOT VALID constraint, which PostgreSQL checks in every row that is replicated back.",
+        'Correct the old values that violate it, or an UPDATE of their rows in Quorate stops that replication.',
       ),
   );
   return findings;

@@ -6,6 +6,8 @@ import { randomBytes } from 'node:crypto';
 import { quoteLiteral } from '../../../../../sql/parser/print/print.ts';
 import type { Finding } from '../check/findings.ts';
 import { formatFindings, hasProblem, problem } from '../check/findings.ts';
+import { checkFunctions } from '../check/functions/function-checks.ts';
+import { checkLocale } from '../check/locale-checks.ts';
 import {
   LARGE_OBJECTS,
   checkDatabase,
@@ -14,8 +16,10 @@ import {
   currentRole,
   isSuperuser,
 } from '../check/server-checks.ts';
+import { checkStoredExpressions } from '../check/stored-expressions.ts';
 import {
   checkPublishing,
+  checkReferences,
   checkSubscribing,
   checkTableContents,
   checkTablePrivileges,
@@ -35,12 +39,15 @@ import { loadSchema } from './load-schema.ts';
 import { dumpSchema, findPgDump } from './pg-dump.ts';
 import { copyRoles } from './roles.ts';
 import { saveFingerprint, takeFingerprint } from './fingerprint.ts';
+import { withholdChecks } from './unvalidated-checks.ts';
 
 export interface SchemaOptions {
   readonly isCheckOnly: boolean;
   readonly pgDump: string | undefined;
   /** Objects to leave out, by their names in the report. */
   readonly skip: readonly string[];
+  /** Functions to copy although their bodies would fail. */
+  readonly accept: readonly string[];
   /** Tables to leave empty. */
   readonly skipRows: readonly string[];
 }
@@ -107,6 +114,11 @@ async function tryOnce(
     ]) {
       findings.push(...(await check(postgres, excluded)));
     }
+    findings.push(
+      ...(await checkLocale(migration, excluded)),
+      ...(await checkReferences(transaction, empty)),
+    );
+    if (mayWrite) findings.push(...(await checkStoredExpressions(postgres, transaction, excluded)));
     migration.print(formatFindings(findings));
     if (hasProblem(findings) || options.isCheckOnly) {
       await transaction.run('ROLLBACK');
@@ -124,6 +136,7 @@ async function tryOnce(
     };
     await transaction.run('SET standard_conforming_strings = on');
     await createRecord(transaction, record);
+    await withholdChecks(transaction);
     await saveFingerprint(transaction, 'PostgreSQL', fingerprint);
     await transaction.run('COMMIT');
     migration.print('Copied the schema.');
@@ -155,7 +168,7 @@ async function create(
   migration: Migration,
   transaction: Queries,
   dump: Dump | undefined,
-  { skip }: SchemaOptions,
+  { skip, accept }: SchemaOptions,
   findings: Finding[],
 ): Promise<string[]> {
   const roles = await copyRoles(migration.postgres, transaction);
@@ -163,12 +176,18 @@ async function create(
   findings.push(...(await copyDatabaseSettings(migration, transaction, roles.created)));
   if (dump === undefined) return [];
   const known = new Set([LARGE_OBJECTS, ...dump.entries.map(({ object }) => object)]);
-  for (const object of skip.filter((each) => !known.has(each))) {
-    const text = '--skip names an object that the schema does not have.';
-    findings.push(problem(object, text, "Use a name from the report, such as 'table public.log'."));
+  for (const [flag, objects] of Object.entries({ skip, accept })) {
+    const text = `--${flag} names an object that the schema does not have.`;
+    for (const object of objects.filter((each) => !known.has(each)))
+      findings.push(
+        problem(object, text, "Use a name from the report, such as 'table public.log'."),
+      );
   }
   const loaded = await loadSchema(transaction, dump, skip, migration.progress);
-  findings.push(...loaded.findings);
+  findings.push(
+    ...loaded.findings,
+    ...(await checkFunctions(migration, transaction, loaded, accept)),
+  );
   return loaded.skipped.flatMap(({ relation }) => relation ?? []);
 }
 

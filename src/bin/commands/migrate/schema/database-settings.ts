@@ -19,6 +19,11 @@ const VISIBLE_DEFAULTS = [
   'search_path',
   'default_text_search_config',
   'bytea_output',
+  'extra_float_digits',
+  'array_nulls',
+  'standard_conforming_strings',
+  'timezone_abbreviations',
+  'transform_null_equals',
 ];
 
 /** `createdRoles` also get the settings that they have in all databases. */

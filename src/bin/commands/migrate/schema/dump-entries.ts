@@ -8,6 +8,9 @@ export interface DumpEntry {
   readonly id: string;
   /** Such as `table public.orders` or `extension ltree`. */
   readonly object: string;
+  /** The OID of the object's system catalog in PostgreSQL, and its own OID there. */
+  readonly catalog: string;
+  readonly oid: string;
   /** The OID in PostgreSQL, if the object is a relation. */
   readonly relation: string | undefined;
   /** The ids of the entries that this one needs. */
@@ -58,7 +61,7 @@ function withServerDependency(entry: DumpEntry, entries: readonly DumpEntry[]): 
 }
 
 function entryOf(header: string, statements: readonly string[]): DumpEntry {
-  const [, id = '', catalog, oid] =
+  const [, id = '', catalog = '', oid = ''] =
     /^-- TOC entry (\d+) \(class (\d+) OID (\d+)\)/.exec(header) ?? [];
   const [, dependencies] = /^-- Dependencies: (.*)/m.exec(header) ?? [];
   const [, name = '', type = '', schema = '-'] =
@@ -68,7 +71,15 @@ function entryOf(header: string, statements: readonly string[]): DumpEntry {
     ? `${type === 'ACL' ? 'privileges' : type.toLowerCase()} on ${name.replace(/^[A-Z ]+ /, (kind) => kind.toLowerCase())}`
     : `${type.toLowerCase()} ${schema === '-' ? '' : `${schema}.`}${name}`;
   const relation = catalog === PG_CLASS ? oid : undefined;
-  return { id, object, relation, dependencies: dependencies?.split(' ') ?? [], statements };
+  return {
+    id,
+    object,
+    catalog,
+    oid,
+    relation,
+    dependencies: dependencies?.split(' ') ?? [],
+    statements,
+  };
 }
 
 function decoded(bytes: string): string {

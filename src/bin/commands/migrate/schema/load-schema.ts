@@ -3,7 +3,7 @@
  * on a refused one is not tried, so that the report has only causes.
  */
 import type { Finding } from '../check/findings.ts';
-import { problem, warning } from '../check/findings.ts';
+import { problem, shellArgument, warning } from '../check/findings.ts';
 import type { Migration } from '../migration.ts';
 import { listed } from '../migration.ts';
 import type { Queries } from '../server.ts';
@@ -14,6 +14,9 @@ export interface LoadedSchema {
   readonly findings: readonly Finding[];
   /** The entries that `--skip` has left out, with those that depend on them. */
   readonly skipped: readonly DumpEntry[];
+  /** The entries that Quorate has refused, with those that depend on them. */
+  readonly refused: readonly DumpEntry[];
+  readonly created: readonly DumpEntry[];
 }
 
 /** An entry that was not created. It has no error if the user has skipped it. */
@@ -53,6 +56,8 @@ export async function loadSchema(
 ): Promise<LoadedSchema> {
   await transaction.run(preamble.join('\n'));
   const causeOf = new Map<string, Cause>();
+  const ids = new Set(entries.map(({ id }) => id));
+  const ofBuiltIns: DumpEntry[] = [];
   for (const [i, entry] of entries.entries()) {
     progress.showText(`Trying the schema: ${i} of ${entries.length} objects`);
     const causes = entry.dependencies.flatMap((id) => causeOf.get(id) ?? []);
@@ -61,19 +66,59 @@ export async function loadSchema(
       causeOf.set(entry.id, { entry, error: undefined, dependents: [] });
     } else if (cause === undefined) {
       const error = await attempt(transaction, entry.statements);
-      if (error !== undefined) causeOf.set(entry.id, { entry, error, dependents: [] });
+      if (error === undefined) continue;
+      if (isAboutBuiltIn(entry, ids)) ofBuiltIns.push(entry);
+      else causeOf.set(entry.id, { entry, error, dependents: [] });
     } else {
       cause.dependents.push(entry);
       causeOf.set(entry.id, cause);
     }
   }
   const causes = [...new Set(causeOf.values())];
+  const entriesOf = (isRefused: boolean): DumpEntry[] =>
+    causes.flatMap(({ entry, error, dependents }) =>
+      (error !== undefined) === isRefused ? [entry, ...dependents] : [],
+    );
   return {
-    findings: causes.map(findingOf),
-    skipped: causes.flatMap(({ entry, error, dependents }) =>
-      error === undefined ? [entry, ...dependents] : [],
-    ),
+    findings: [...causes.map(findingOf), ...lostPrivileges(ofBuiltIns)],
+    skipped: entriesOf(false),
+    refused: entriesOf(true),
+    created: entries.filter(({ id }) => !causeOf.has(id)),
   };
+}
+
+/**
+ * Whether the entry sets privileges on a member of an extension or on a system object. The dump has no entry for those.
+ */
+function isAboutBuiltIn(
+  { object, dependencies: [target] }: DumpEntry,
+  ids: ReadonlySet<string>,
+): boolean {
+  return /^privileges on (?!schema )/.test(object) && target !== undefined && !ids.has(target);
+}
+
+function lostPrivileges(entries: readonly DumpEntry[]): Finding[] {
+  const revokes = ({ statements }: DumpEntry): boolean =>
+    statements.some((each) => each.startsWith('REVOKE '));
+  const report = (some: readonly DumpEntry[], what: string, advice: string): Finding[] => {
+    const names = listed([
+      ...new Set(some.map(({ object }) => object.replace(/^privileges on |\(.*/gs, ''))),
+    ]);
+    const text = `Quorate has fixed privileges on these objects, so ${what} not copied: ${names}.`;
+    return some.length === 0 ? [] : [warning('privileges on built-in objects', text, advice)];
+  };
+  return [
+    ...report(
+      entries.filter((each) => !revokes(each)),
+      'their grants are',
+      "Every role may call an extension's ordinary functions. Check any others that the application needs.",
+    ),
+    ...report(
+      entries.filter(revokes),
+      'their REVOKE statements are',
+      'Check that every role may use them.',
+    ),
+  ];
 }
 
 function findingOf({ entry: { object }, error, dependents }: Cause): Finding {
@@ -94,10 +139,9 @@ function findingOf({ entry: { object }, error, dependents }: Cause): Finding {
     ...(error.hint === undefined ? [] : [error.hint]),
     ...(names === '' ? [] : [`These objects depend on it, and were not tried: ${names}.`]),
   ];
-  const argument = `'${object.replaceAll("'", String.raw`'\''`)}'`;
   return problem(
     object,
     lines.join('\n'),
-    `Change or drop it in PostgreSQL, or leave it behind with --skip ${argument}.`,
+    `Change or drop it in PostgreSQL, or leave it behind with --skip ${shellArgument(object)}.`,
   );
 }

@@ -26,8 +26,8 @@ type Role = Record<
 >;
 
 /**
- * The roles that the database names or that are connected to it, their members, and the roles that any of these belong
- * to. `pg_shdepend` omits the bootstrap superuser, whose OID is 10.
+ * The roles that the database names, that are connected to it or that may read or write all its tables, their members,
+ * and the roles that any of these belong to. `pg_shdepend` omits the bootstrap superuser, whose OID is 10.
  */
 const NEEDED_ROLES = `
   WITH RECURSIVE this AS (SELECT oid FROM pg_database WHERE datname = current_database()),
@@ -37,6 +37,8 @@ const NEEDED_ROLES = `
     UNION SELECT setrole FROM pg_db_role_setting, this WHERE setdatabase = this.oid
     UNION SELECT usesysid FROM pg_stat_activity, this WHERE datid = this.oid
       AND application_name <> '${APPLICATION_NAME}'
+    UNION SELECT member FROM pg_auth_members, this WHERE has_database_privilege(member, this.oid, 'CONNECT')
+      AND pg_get_userbyid(roleid) IN ('pg_read_all_data', 'pg_write_all_data')
     UNION SELECT 10::oid
     UNION SELECT member FROM pg_auth_members JOIN named ON roleid = role),
   needed (role) AS (SELECT role FROM named UNION SELECT roleid FROM pg_auth_members JOIN needed ON member = role)
@@ -72,6 +74,22 @@ export async function copyRoles(postgres: Queries, transaction: Queries): Promis
     findings.push(creationOf(role, isCopied, verifiers === undefined, verifier !== ''));
   }
   findings.push(...(await copyMemberships(postgres, transaction, roles, created)));
+  const others = await postgres.values(
+    `SELECT rolname FROM pg_roles WHERE rolcanlogin AND has_database_privilege(oid, current_database(), 'CONNECT')
+       AND rolname <> current_user ORDER BY rolname`,
+  );
+  const copied = new Set(roles.map(({ rolname }) => rolname));
+  for (const name of others.filter((each) => !existing.has(each) && !copied.has(each))) {
+    const text =
+      'The role can log in to the database, but has no privileges of its own there. It is not copied.';
+    findings.push(
+      warning(
+        `role ${quoteIdentifier(name)}`,
+        text,
+        'Create it in Quorate if it uses this database.',
+      ),
+    );
+  }
   return { findings, created };
 }
 
