@@ -78,19 +78,19 @@ export class RawClient {
   }
 
   /**
-   * Returns the messages up to and including the first one of `type`. If the server closes the connection first,
+   * Returns the messages up to and including the first one of `types`. If the server closes the connection first,
    * returns all remaining messages.
    */
-  until(type: string): Promise<RawMessage[]> {
-    return withDeadline(`a message ${type}`, this.#until(type));
+  until(...types: string[]): Promise<RawMessage[]> {
+    return withDeadline(`a message ${types.join(' or ')}`, this.#until(types));
   }
 
-  async #until(type: string): Promise<RawMessage[]> {
+  async #until(types: readonly string[]): Promise<RawMessage[]> {
     const taken: RawMessage[] = [];
     for (;;) {
       for (let next = this.#messages.shift(); next !== undefined; next = this.#messages.shift()) {
         taken.push(next);
-        if (next.type === type) return taken;
+        if (types.includes(next.type)) return taken;
       }
       if (this.#isClosed) return taken;
       await new Promise<void>((resolve) => (this.#wake = resolve));

@@ -1,5 +1,6 @@
 /** The parser fuzzers by name. */
 import { importFiles } from './import-target.ts';
+import { replication } from './replication-target.ts';
 import type { Target } from './target.ts';
 import { jsonPath, sql, types } from './text-targets.ts';
 import { copy, wire } from './wire-targets.ts';
@@ -8,6 +9,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   wire,
   sql,
   copy,
+  replication,
   types,
   'json-path': jsonPath,
   import: importFiles,

@@ -8,7 +8,7 @@ import { withServer } from './target.ts';
 
 const INPUTS_PER_ROUND = 100;
 
-const TABLE = `
+export const TABLE = `
   CREATE TYPE pair AS (a int, b text);
   CREATE TABLE t (i int, s text, f float8[], n numeric, j jsonb, ts timestamptz, iv interval,
                   r int4range, p pair, b bytea, v tsvector, ip inet, bits varbit);
@@ -48,7 +48,7 @@ const MESSAGES = [
   serialize.sync(),
 ];
 
-function checkAnswers(answers: readonly RawMessage[]): void {
+export function checkAnswers(answers: readonly RawMessage[]): void {
   for (const { type, body } of answers) {
     const { C: code = '', M: message } = type === 'E' ? fieldsOf(body) : { C: '00000', M: '' };
     if (code.length !== 5 || code.startsWith('XX')) throw new Error(`${code}: ${message}`);
