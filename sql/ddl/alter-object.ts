@@ -7,6 +7,7 @@ import { mayNameRelations, withRelationRenamed } from '../catalog/named-relation
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import type { Owned } from '../catalog/roles/role-privileges.ts';
 import { columnsWithOwner, ownerOf, withOwner } from '../catalog/roles/role-privileges.ts';
+import { withRowRenamed } from '../catalog/tables/own-references.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { RoleSpec } from '../parser/ast/ast-roles.ts';
 import type { ObjectMove } from '../parser/ast/ast-schema.ts';
@@ -60,8 +61,10 @@ export function* moveObject(editor: SchemaEditor, before: Ownable, to: Place): S
     if (entry.kind === 'index') yield* editor.requireFreeName(to.schema, name);
     yield* editor.takeName(to.schema, name, entry);
   }
-  yield* changeObject(editor, before, to);
-  if (asRelation(before) !== undefined) yield* renameInStrings(editor, { ...before, ...to });
+  const moved = { ...before, ...to };
+  const isRenamedTable = moved.kind === 'table' && to.name !== before.name;
+  yield* changeObject(editor, before, isRenamedTable ? withRowRenamed(moved) : to);
+  if (asRelation(before) !== undefined) yield* renameInStrings(editor, moved);
   for (const each of isSameSchema ? [] : yield* belongings(editor, before)) {
     if (each.kind === 'sequence' && each.schema !== to.schema)
       yield* moveObject(editor, each, { schema: to.schema, name: each.name });

@@ -81,7 +81,7 @@ function mapTexts(holder: Ownable, map: (text: StoredText) => StoredSql): Ownabl
         stored &&
         map(
           expressionText(stored, (ctx, expr) =>
-            bindPolicyCondition(ctx, withoutInheritance(holder), expr),
+            bindPolicyCondition(ctx, withStoredNames(withoutInheritance(holder), stored), expr),
           ),
         );
       return {
@@ -124,6 +124,17 @@ function mapTexts(holder: Ownable, map: (text: StoredText) => StoredSql): Ownabl
     default:
       return holder;
   }
+}
+
+/** A policy's text keeps the names that its table and the columns had when it was stored. */
+function withStoredNames(table: TableDescriptor, { uses }: StoredSql): TableDescriptor {
+  const then = uses.find(({ relationId }) => relationId === table.id);
+  if (then === undefined) return table;
+  const columns = table.columns.map((column) => {
+    const name = then.columns.find(({ id }) => id === column.id)?.name;
+    return name === undefined ? { ...column, isHidden: true } : { ...column, name };
+  });
+  return { ...table, schema: then.schema, name: then.name, columns };
 }
 
 function mapTriggers(

@@ -25,6 +25,7 @@ import { Scope } from '../binder/scope.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
+  IndexColumn,
   IndexExpression,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
@@ -34,6 +35,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { requireImmutable, textInIndex } from '../catalog/tables/index-parts.ts';
+import { withOwnReferences } from '../catalog/tables/own-references.ts';
 import {
   bindRow,
   bindValue,
@@ -153,7 +155,7 @@ export class ConstantPlanner {
         defaultSql(expr, { name: column, type }, text, [type, ...named]),
       checkSql: (expr, table) => {
         bindRow(table, expr, text, 'check constraints');
-        return printExpression(toStore(expr, table));
+        return withOwnReferences(printExpression(toStore(expr, table)), table);
       },
       generatedSql: (written, table, column) => {
         const { expr, scalar } = bindFixed(written, (each) =>
@@ -283,14 +285,14 @@ function computed(scalar: Scalar): Computed {
 }
 
 /**
- * Returns the table's columns, checks and indexes after the type `before` has become `after`. Stored expressions are
- * rewritten so that they keep their meaning.
+ * Returns the table's columns, checks, indexes and partition key after the type `before` has become `after`. Stored
+ * expressions are rewritten so that they keep their meaning.
  */
 function withType(
   table: TableDescriptor,
   before: SqlType,
   after: SqlType,
-): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'> {
+): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes' | 'family'> {
   const typeAfter = typesAfter(before, after);
   const columns = table.columns.map((column) => {
     const { defaultSql: sql, defaultTypes: named, generatedSql } = column;
@@ -311,27 +313,36 @@ function withType(
     const sql = withTypeRenamed(check.sql, ctx, before, after);
     return { ...check, sql, types: mapEmbedded(check.types, typeAfter) };
   });
-  const expressionAfter = ({ sql, type, types }: IndexExpression): IndexExpression => {
+  const expressionAfter = (expression: IndexExpression): IndexExpression => {
+    const { sql, type, types } = expression;
     const { ctx } = bindValue(table, parseExpression(sql), sql, 'index expressions');
     const now = withTypeRenamed(sql, ctx, before, after);
-    return { sql: now, type: typeAfter(type), types: mapEmbedded(types, typeAfter) };
+    return { ...expression, sql: now, type: typeAfter(type), types: mapEmbedded(types, typeAfter) };
   };
   const conditionAfter = (sql: string): string => {
     const { ctx } = bindRow(table, parseExpression(sql), sql, 'index predicates');
     return withTypeRenamed(sql, ctx, before, after);
   };
-  const indexes = table.indexes.map((index) => ({
-    ...index,
-    where: index.where === undefined ? undefined : conditionAfter(index.where),
-    whereTypes: mapEmbedded(index.whereTypes, typeAfter),
-    columns: index.columns.map((column) => {
+  const keyAfter = (key: readonly IndexColumn[]): IndexColumn[] =>
+    key.map((column) => {
       const { expression } = column;
       return expression === undefined
         ? column
         : { ...column, expression: expressionAfter(expression) };
-    }),
+    });
+  const indexes = table.indexes.map((index) => ({
+    ...index,
+    where: index.where === undefined ? undefined : conditionAfter(index.where),
+    whereTypes: mapEmbedded(index.whereTypes, typeAfter),
+    columns: keyAfter(index.columns),
   }));
-  return { columns, checks, indexes };
+  // The partitions get their copies of the key from the parent at the end of the statement.
+  const key = table.family?.key;
+  const family = table.family && {
+    ...table.family,
+    key: key && { ...key, columns: keyAfter(key.columns) },
+  };
+  return { columns, checks, indexes, family };
 }
 
 interface NamedType {

@@ -38,7 +38,7 @@ export interface SchemaExpressions {
     table: TableDescriptor,
     before: SqlType,
     after: SqlType,
-  ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes'>;
+  ): Pick<TableDescriptor, 'columns' | 'checks' | 'indexes' | 'family'>;
   /** Returns the names of the columns that the expression references. */
   columnsOf(expr: Expr): readonly string[];
   /**

@@ -16,6 +16,7 @@ import type {
   ViewDescriptor,
 } from '../descriptors.ts';
 import { hasDeferrableKeys, isPlainIndex, typeOf } from '../descriptors.ts';
+import { withUnqualifiedChecks } from '../tables/own-references.ts';
 import { withDerivedOids } from '../tables/part-oids.ts';
 import { embedsType, isType, partsOf, userTypesIn } from '../../types/user-types.ts';
 import { typesEmbeddedIn } from '../types/embedded-types.ts';
@@ -105,7 +106,9 @@ export function decodeDescriptor(bytes: Uint8Array): Descriptor {
   const { format, descriptor } = parsed as { format: number; descriptor: Descriptor };
   if (format < FORMAT || format > FORMAT_OF_PUBLICATIONS)
     throw internalError(`descriptor has unknown format ${format}`);
-  return descriptor.kind === 'table' ? withDerivedOids(descriptor) : descriptor;
+  return descriptor.kind === 'table'
+    ? withUnqualifiedChecks(withDerivedOids(descriptor))
+    : descriptor;
 }
 
 function usesRoutines(relation: TableDescriptor | ViewDescriptor): boolean {

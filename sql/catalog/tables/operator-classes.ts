@@ -136,6 +136,13 @@ function classTypeOf({ name, oid }: SqlType): string {
   return name === 'reg' ? 'oid' : (TYPES_BY_OID.get(oid) ?? name);
 }
 
+export function defaultClassOf(method: IndexMethod, type: SqlType): OperatorClass | undefined {
+  const own = classTypeOf(type);
+  return OPERATOR_CLASS_LIST.find(
+    (each) => each.method === method && each.isDefault && each.type === own,
+  );
+}
+
 /**
  * Returns the named operator class for a column of `type`, or the default class if `name` is undefined. Fails with
  * 42704 if there is no such class, and with 42804 if it does not accept the type.
@@ -146,10 +153,10 @@ export function operatorClassFor(
   name: string | undefined,
 ): OperatorClass {
   const own = classTypeOf(type);
-  const found = OPERATOR_CLASS_LIST.find((each) => {
-    const isMeant = name === undefined ? each.isDefault && each.type === own : each.name === name;
-    return each.method === method && isMeant;
-  });
+  const found =
+    name === undefined
+      ? defaultClassOf(method, type)
+      : OPERATOR_CLASS_LIST.find((each) => each.method === method && each.name === name);
   if (found === undefined) throw noOperatorClass(method, type, name);
   const isAlike =
     found.type === 'text' ? own === 'citext' : found.type === 'bpchar' && own === 'text';

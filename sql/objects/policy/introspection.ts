@@ -8,7 +8,7 @@ import type {
 } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
-import type { ColumnRef, Expr, Query } from '../../parser/ast/ast.ts';
+import type { ColumnRef, Expr, StarRef, Query } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { printExpression } from '../../parser/print/print.ts';
 import { withCurrentNames } from '../../pg-catalog/deparse/deparse-view.ts';
@@ -16,6 +16,7 @@ import type { PartIntrospection } from '../../pg-catalog/introspection.ts';
 import { partNaming } from '../../pg-catalog/object-naming.ts';
 import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
 import { ofRelations } from '../../pg-catalog/row-sources.ts';
+import { wholeRowOf } from '../../catalog/tables/own-references.ts';
 import { policiesIn } from './policies.ts';
 
 export const POLICY_INTROSPECTION: PartIntrospection = {
@@ -76,6 +77,8 @@ function withCurrentColumnNames<T>(
   if (kind === 'column ref') {
     return renameColumnRef(node as unknown as ColumnRef, table, own, isInQuery) as T;
   }
+  if (kind === 'star ref' && (node as unknown as StarRef).qualifier.at(-1) === own.name)
+    return { ...node, qualifier: [table.name] };
   const isQuery = kind === 'query';
   if (isQuery && hasFromItemNamed(node, own.name)) return node;
   const entries = Object.entries(node).map(([key, part]: [string, unknown]) => {
@@ -91,6 +94,8 @@ function renameColumnRef(
   isInQuery: boolean,
 ): Expr {
   const [alias, name] = ref.parts;
+  // The stored text qualifies every column, so the table's name alone is its whole row.
+  if (alias === own.name && name === undefined) return wholeRowOf(table, ref.position);
   const id = own.columns.find((column) => column.name === name)?.id;
   const now = table.columns.find((column) => column.id === id);
   if (ref.parts.length !== 2 || alias !== own.name || now === undefined) return ref;

@@ -13,6 +13,7 @@ import type {
 import { columnsByName, typeOf } from '../../catalog/descriptors.ts';
 import type { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { outputName } from '../../binder/queries/output-name.ts';
+import { rejectWholeRow } from '../../catalog/tables/own-references.ts';
 import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LikeClause, LikeOption, SequenceOption } from '../../parser/ast/ast-schema.ts';
@@ -147,6 +148,7 @@ export function* copyLikeParts(
       const message = `constraint "${check.name}" for relation "${builder.name}" already exists`;
       throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     }
+    rejectWholeRow(check.sql, builder, `Constraint "${check.name}"`);
     builder.checks.push({
       ...check,
       oid: undefined,
@@ -173,6 +175,8 @@ export function* copyIndex(
   { source, index }: { readonly source: TableDescriptor; readonly index: IndexDescriptor },
   copied: Copied,
 ): Steps<IndexDescriptor> {
+  for (const sql of [index.where, ...index.columns.map(({ expression }) => expression?.sql)])
+    rejectWholeRow(sql, builder, `Index "${index.name}"`);
   const nameOf = (id: number): string => must(source.columns.find((each) => each.id === id)).name;
   const ownId = (id: number): number => builder.requireColumn(nameOf(id)).id;
   const names = asWritten(index).columns.map(({ columnId, expression }) => {

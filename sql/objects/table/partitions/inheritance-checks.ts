@@ -5,6 +5,7 @@
 import type { Steps } from '../../../../src/base/steps.ts';
 import type { CheckDescriptor } from '../../../catalog/descriptors.ts';
 import { isPartition } from '../../../catalog/partitions/inheritance-tree.ts';
+import { rejectWholeRow } from '../../../catalog/tables/own-references.ts';
 import type { CheckConstraint } from '../../../parser/ast/ast-schema.ts';
 import { parseExpression } from '../../../parser/parse.ts';
 import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
@@ -27,6 +28,7 @@ export function inheritCheck(alteration: Alteration, check: CheckDescriptor): bo
     const message = `constraint "${name}" for relation "${builder.name}" already exists`;
     throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
   }
+  rejectWholeRow(check.sql, builder, `Constraint "${name}"`);
   // The check keeps the parent's functions and types. Its names are not resolved again.
   const { expressions, rows } = editor.ports;
   const { types } = check;

@@ -19,7 +19,10 @@ import { typesOfKey } from '../../../catalog/partitions/partition-map.ts';
 import { deparsePartitionBound } from '../../../catalog/partitions/partition-deparse.ts';
 import type { SystemRow } from '../../../catalog/system/system-row.ts';
 import { collationOf, operatorClassOf } from '../../../catalog/system/type-facts.ts';
+import { defaultClassOf } from '../../../catalog/tables/operator-classes.ts';
 import { DEFAULT_FORMAT } from '../../../types/format-context.ts';
+import type { SqlType } from '../../../types/sql-type.ts';
+import { userTypesIn } from '../../../types/user-types.ts';
 import type { RelationFacts } from '../../../pg-catalog/relation-facts.ts';
 import type { Relation } from '../../../pg-catalog/schema-snapshot.ts';
 import { columnNumbers, indexesOf } from '../../../pg-catalog/table-parts.ts';
@@ -46,10 +49,19 @@ export function* partitionedTableRows({ relation: table }: RelationFacts): Itera
     partnatts: key.columns.length,
     partdefid: children.find(({ bound }) => bound?.kind === 'default')?.tableId ?? 0,
     partattrs: key.columns.map(({ columnId }) => numbers.get(columnId) ?? 0),
-    partclass: types.map(operatorClassOf),
+    partclass: types.map(key.strategy === 'hash' ? hashClassOf : operatorClassOf),
     partcollation: types.map((type, i) => key.columns[i]?.collationId ?? collationOf(type)),
     partexprs: expressions.length === 0 ? undefined : expressions.join(', '),
   };
+}
+
+/**
+ * The hash of an enum value changes when its type is created again. pg_dump loads a table through its root if a key
+ * has the hash class `enum_ops`, so that class is also shown for arrays and composite types that contain an enum.
+ */
+function hashClassOf(type: SqlType): number {
+  const inner = userTypesIn([type]).find(({ name }) => name === 'enum');
+  return defaultClassOf('hash', inner ?? type)?.oid ?? operatorClassOf(type);
 }
 
 /** Returns a relation's `pg_class` columns that describe partitioning and inheritance. */
