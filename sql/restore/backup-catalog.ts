@@ -9,6 +9,7 @@ import type { Span } from '../../src/base/span.ts';
 import { pointSpan } from '../../src/base/span.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
+import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
@@ -29,7 +30,11 @@ export interface BackupSource {
   /** Counts one object as processed, and yields to the event loop if the session's time slice is over. */
   yieldIfDue(): Steps<void>;
   /** Converts the stored state of a sequence into one that continues after all values that any node had reserved. */
-  closedSequenceState(row: Uint8Array): Uint8Array;
+  closedSequenceState(row: Uint8Array): SequenceState;
+}
+
+interface SequenceState extends SequenceValue {
+  readonly row: Uint8Array;
 }
 
 /** What all databases of a backup share. */
@@ -46,8 +51,8 @@ export class BackupDatabase {
   readonly schemas: SchemaEntry[] = [];
   readonly extensions: ExtensionEntry[] = [];
   readonly comments: CatalogComment[] = [];
-  /** The encoded states of the sequences, by `stateId`. */
-  readonly sequenceStates = new Map<string, Uint8Array>();
+  /** The states of the sequences, by `stateId`. */
+  readonly sequenceStates = new Map<string, SequenceState>();
   /** The names of the indexes that were still being built, by table id. The descriptors here do not have them. */
   readonly unfinishedIndexes = new Map<number, readonly string[]>();
   /** True if an older release changed the schema last, so that stored SQL may lack the ids of what it names. */
@@ -60,6 +65,11 @@ export class BackupDatabase {
 
   entry(schema: string, name: string): NameEntry | undefined {
     return this.#names.get(`${schema}\0${name}`);
+  }
+
+  /** A sequence has no state until it is first used. */
+  sequenceValue({ stateId, first, start }: SequenceDescriptor): SequenceValue {
+    return this.sequenceStates.get(stateId) ?? { last: first ?? start, isCalled: false };
   }
 
   add(descriptor: LocalDescriptor): void {

@@ -37,17 +37,18 @@ export function* installCoordIfUsed(
     for (const edge of referencesOf(editor.ports.kinds, holder)) {
       const other = source.descriptors.get(otherEnd(edge, holder.id));
       if (other === undefined || other.id === holder.id) continue;
-      if (isScriptMember(other)) {
-        const defaults = { schema: undefined, version: undefined, ifNotExists: false, position: 0 };
-        return yield* createExtension(
-          editor,
-          { kind: 'create extension', name: COORD, ...defaults },
-          scripts,
-        );
-      }
+      if (isScriptMember(other)) return yield* installCoordExtension(editor, scripts);
       if (other.kind !== 'table') needed.add(other);
     }
   }
+}
+
+export function installCoordExtension(
+  editor: SchemaEditor,
+  scripts: ExtensionScripts,
+): Steps<void> {
+  const defaults = { schema: undefined, version: undefined, ifNotExists: false, position: 0 };
+  return createExtension(editor, { kind: 'create extension', name: COORD, ...defaults }, scripts);
 }
 
 /**

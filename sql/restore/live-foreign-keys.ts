@@ -36,7 +36,7 @@ export class LiveForeignKeys {
 
   /** Points the keys of a table at the live tables and columns of the same names. It reads no rows. */
   *resolve(
-    { before, after }: TableLoad,
+    { before, after }: Pick<TableLoad, 'before' | 'after'>,
     from: { source: BackupDatabase; live: LiveObjects; isRestored: (id: number) => boolean },
   ): Steps<TableDescriptor> {
     const foreignKeys: ForeignKeyDescriptor[] = [];
@@ -59,7 +59,9 @@ export class LiveForeignKeys {
     return { ...after, foreignKeys };
   }
 
-  /** Checks the loaded rows, before the table has a descriptor. Writers of the referenced tables wait for the commit. */
+  /**
+   * Checks the loaded rows, before the table has a descriptor. Writers of the referenced tables wait for the commit.
+   */
   *verify(table: TableDescriptor): Steps<void> {
     const editor = this.#editor;
     const loaded = { ...table, version: LOADING_VERSION };

@@ -1,6 +1,7 @@
 /**
  * Finds the live objects that have the names of objects in a backup, and decides whether a restored table can use them.
- * It can if its stored values, index entries and constraints mean the same with the live object.
+ * It can if its values, indexes and constraints mean the same with the live object. Labels, fields and columns are
+ * matched by name.
  */
 import type { Steps } from '../../src/base/steps.ts';
 import type { Dependency } from '../catalog/dependencies.ts';
@@ -17,8 +18,8 @@ import { idMapOf } from '../objects/remap.ts';
 import { enumOidOf, isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';
-import { keepsLabels } from '../types/user-types.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
+import { hasLabelsInOrder } from './converted-values.ts';
 import type { NewIds } from './new-ids.ts';
 
 export class LiveObjects {
@@ -85,13 +86,10 @@ export class LiveObjects {
       return yield* this.#isSameType(before, now);
     if (to.kind === 'constraint' && from.id !== to.id)
       return live.kind === 'table' && live.hasPrimaryKey;
-    // Stored SQL refers to a column by its id.
     const column = columnsByName(relation).find(({ id }) => id === to.part);
     if (to.kind !== 'column' || column === undefined) return true;
-    const liveColumn = columnsByName(liveRelation).find(({ id }) => id === to.part);
-    return (
-      liveColumn?.name === column.name && (yield* this.#isSameType(column.type, liveColumn.type))
-    );
+    const liveColumn = columnsByName(liveRelation).find(({ name }) => name === column.name);
+    return liveColumn !== undefined && (yield* this.#isSameType(column.type, liveColumn.type));
   }
 
   /** Checks that `now` is the namesake of `before`, and that all values of `before` are valid and equal in it. */
@@ -113,11 +111,11 @@ export class LiveObjects {
     const [inner, innerNow] = [before.element ?? before.subtype, now.element ?? now.subtype];
     if (inner !== undefined && innerNow !== undefined)
       return yield* this.#isSameType(inner, innerNow);
-    if (before.fields === undefined) return keepsLabels(before, now);
+    if (before.fields === undefined) return hasLabelsInOrder(before, now);
     if (before.fields.length !== now.fields?.length) return false;
-    for (const [i, { id, name, type }] of before.fields.entries()) {
+    for (const [i, { name, type }] of before.fields.entries()) {
       const field = now.fields[i];
-      if (field === undefined || field.id !== id || field.name !== name) return false;
+      if (field?.name !== name) return false;
       if (!(yield* this.#isSameType(type, field.type))) return false;
     }
     return true;

@@ -16,7 +16,8 @@ import type { LocalDescriptor } from '../objects/database/contents.ts';
 import { remapDescriptor } from '../objects/database/contents.ts';
 import { idMapOf } from '../objects/remap.ts';
 import { enumOidOf } from '../types/enumeration.ts';
-import { storesOids, withMappedValues } from './oid-values.ts';
+import { withMappedValues } from './descriptor-values.ts';
+import { mapOids, storesOids } from './oid-values.ts';
 
 /** The most ids that one restore translates. */
 const IDS_MAX = 2_000_000;
@@ -77,8 +78,10 @@ export class NewIds {
     const seen = new Set(others);
     const note: IdMap = (id) => (seen.add(id), id);
     const mapped = (each: LocalDescriptor, ids: IdMap, values: IdMap): LocalDescriptor => {
-      const hasValues = each.kind === 'table' && storesOids(each);
-      return remapDescriptor(ports.kinds, hasValues ? withMappedValues(each, values) : each, ids);
+      if (each.kind !== 'table' || !storesOids(each))
+        return remapDescriptor(ports.kinds, each, ids);
+      const table = withMappedValues(each, each, (value, type) => mapOids(type, value, values));
+      return remapDescriptor(ports.kinds, table, ids);
     };
     for (const descriptor of descriptors) {
       yield* ports.yieldIfDue();

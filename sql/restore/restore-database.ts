@@ -65,7 +65,7 @@ export function* planDatabase(
   }
   checkNewDatabase(live, name);
   const roles = rolesByName(restore, live, user.oid);
-  const contents = yield* planContents(editor, restore, source, roles);
+  const contents = yield* planContents(editor, restore, request, roles);
   const subscriptions = yield* planSubscriptions(editor, restore, { source, oid, live, roles });
   const owned = { ...roles.owned(ownedObject(cluster.roles, 'd', source.oid)), of: oid };
   return {
@@ -95,7 +95,7 @@ export function overloadedNamesOf(...all: readonly RolesDescriptor[]): string[] 
 export function* planContents(
   editor: SchemaEditor,
   restore: Restore,
-  source: BackupDatabase,
+  { source, oid: database }: { source: BackupDatabase; oid: number },
   roles: RoleMap,
 ): Steps<DatabaseContents> {
   const { ids, cluster } = restore;
@@ -111,7 +111,7 @@ export function* planContents(
   const descriptors = yield* ids.renumber(editor, stored, { others });
   const tables = descriptors.flatMap((after, i) => {
     const before = must(stored[i]);
-    return before.kind === 'table' && after.kind === 'table' ? { before, after } : [];
+    return before.kind === 'table' && after.kind === 'table' ? { before, after, database } : [];
   });
   return { source, descriptors, parts: roles.parts(parts, ids.of), tables };
 }
@@ -142,7 +142,7 @@ export function* writeContents(
     if (descriptor.kind !== 'sequence') continue;
     const state = source.sequenceStates.get(descriptor.stateId);
     if (state !== undefined)
-      yield* wait(txn.put(catalog.keys.sequence(descriptor.stateId), state, undefined));
+      yield* wait(txn.put(catalog.keys.sequence(descriptor.stateId), state.row, undefined));
   }
 }
 

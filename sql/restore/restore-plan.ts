@@ -13,12 +13,16 @@ export interface Restore {
   readonly time: string;
   /** The notices of the current plan. They are sent after the commit. */
   readonly notices: Set<string>;
+  /** The warnings of the current plan, each with its hint. */
+  readonly warnings: Map<string, string>;
 }
 
 /** A table as it is in the backup, and as it will be published. */
 export interface TableLoad {
   readonly before: TableDescriptor;
   readonly after: TableDescriptor;
+  /** The OID of the database that gets the table. */
+  readonly database: number;
 }
 
 export interface RestorePlan {

@@ -2,7 +2,13 @@
 import { must } from '../../src/base/assert.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
-import type { NamedRelation, Ownable, TableDescriptor } from '../catalog/descriptors.ts';
+import type {
+  Descriptor,
+  NamedRelation,
+  Ownable,
+  TableDescriptor,
+  ViewUse,
+} from '../catalog/descriptors.ts';
 import { mayNameRelations, withRelationRenamed } from '../catalog/named-relations.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
@@ -32,9 +38,12 @@ import type { SqlType } from '../types/sql-type.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import { installCoordIfUsed } from './coord-objects.ts';
+import { convertValue, needsConversion } from './converted-values.ts';
 import { mapNodes } from './descriptor-nodes.ts';
+import { withMappedValues } from './descriptor-values.ts';
 import { LiveForeignKeys } from './live-foreign-keys.ts';
 import { LiveObjects } from './live-objects.ts';
+import { advanceSequence, reusedSequences } from './live-sequences.ts';
 import { storesOids } from './oid-values.ts';
 import type { Restore, RestorePlan, TableLoad } from './restore-plan.ts';
 import type { RoleMap } from './role-map.ts';
@@ -64,6 +73,7 @@ export function* planTables(
   const selected = selectTables(editor, restore, source, wanted);
   yield* installCoordIfUsed(editor, scripts, source, selected.tables.values());
   const needed = yield* findNeeded(editor, source, selected.tables, live);
+  const sequences = yield* reusedSequences(editor, source, needed, live);
   const named = [...(yield* withNewNames(editor, selected, needed.created)).values()];
   const extensions = yield* missingExtensions(editor, source, named);
   const schemas = yield* missingSchemas(editor, { restore, source, roles }, [
@@ -78,17 +88,18 @@ export function* planTables(
   const reused = liveIdsOf(source, needed);
   const renumbered = (yield* ids.renumber(editor, stored, { others, reused })) as Ownable[];
   const objects: Objects = new Map(renumbered.map((each) => [each.id, each]));
-  yield* updateReferences(editor, restore, objects, needed);
+  yield* updateReferences(editor, restore, source, objects, needed);
 
   const keys = new LiveForeignKeys(editor, restore, dropsForeignKeys);
   const from = { source, live, isRestored: (id: number) => selected.tables.has(id) };
   const tables: TableLoad[] = [];
   for (const before of selected.tables.values()) {
-    const planned = must(objects.get(ids.of(before.id))) as TableDescriptor;
+    let planned = must(objects.get(ids.of(before.id))) as TableDescriptor;
+    if (needsConversion(before, planned)) planned = withMappedValues(before, planned, convertValue);
     yield* editor.requireNoTypeNamed(planned.schema, planned.name);
     const after = yield* keys.resolve({ before, after: planned }, from);
     yield* checkFencedTable(editor, undefined, after);
-    tables.push({ before, after });
+    tables.push({ before, after, database: editor.catalog.database });
   }
   return {
     tables,
@@ -104,6 +115,7 @@ export function* planTables(
         const defaults = { version: undefined, ifNotExists: false, position: 0 };
         yield* createExtension(editor, { kind: 'create extension', name, schema, ...defaults });
       }
+      for (const sequence of sequences) yield* advanceSequence(editor, restore, sequence);
       yield* writeObjects(editor, source, objects);
       for (const table of published) yield* keys.register(table);
     },
@@ -123,10 +135,14 @@ function liveIdsOf(source: BackupDatabase, { reused }: Needed): Map<number, numb
   return ids;
 }
 
-/** Updates what descriptors repeat about other objects: the names of relations, and copies of types and functions. */
+/**
+ * Updates what descriptors repeat about other objects: the names of relations, the ids of columns, and copies of
+ * types and functions.
+ */
 function* updateReferences(
   { ports }: SchemaEditor,
   { ids }: Restore,
+  source: BackupDatabase,
   objects: Objects,
   { reused, embedded }: Needed,
 ): Steps<void> {
@@ -143,6 +159,7 @@ function* updateReferences(
     objects.set(id, { ...holder, namedRelations: [...named.values()] });
   }
   const live = new Map(Array.from(reused.values(), (each) => [each.id, each]));
+  const stored = new Map(Array.from(reused, ([id, each]) => [each.id, source.descriptors.get(id)]));
   const replacers = [...reused.values()].flatMap((each) => {
     const type = typeOfDescriptor(each);
     return type === undefined ? [] : typeReplacer(type);
@@ -155,6 +172,10 @@ function* updateReferences(
   const current = (node: object): object => {
     if ('modifier' in node && 'oid' in node)
       return replacers.reduce((type, replace) => replace(type), node as SqlType);
+    if ('relationId' in node && 'columns' in node) {
+      const found = live.get((node as ViewUse).relationId);
+      return found ? withLiveColumns(node as ViewUse, stored.get(found.id), found) : node;
+    }
     const isCopy = 'kind' in node && 'id' in node;
     const found = live.get(Number(isCopy ? node.id : 'routine' in node && node.routine));
     if (found?.kind !== 'routine') return node;
@@ -166,6 +187,17 @@ function* updateReferences(
     // Decoding gives the form that all other nodes will have, in which built-in types are shared objects.
     objects.set(id, decodeDescriptor(encodeDescriptor(mapNodes(object, current))) as Ownable);
   }
+}
+
+/** Stored SQL refers to columns and fields by id. One that the live object lacks gets an id that matches nothing. */
+function withLiveColumns(use: ViewUse, stored: Descriptor | undefined, live: Ownable): ViewUse {
+  const [had, fields] = [stored, live].map((each) => typeOfDescriptor(each)?.fields);
+  if (had === undefined || fields === undefined) return use;
+  const columns = use.columns.map((column) => {
+    const name = had.find(({ id }) => id === column.id)?.name;
+    return { ...column, id: fields.find((field) => field.name === name)?.id ?? -column.id };
+  });
+  return { ...use, columns };
 }
 
 /** Returns the extensions of the backup that are not installed, and whose types, classes or functions are used. */
@@ -227,7 +259,7 @@ function* writeObjects(
       // The live sequence of which this is a copy may still use the old `stateId`.
       object = { ...object, stateId: editor.newStateId() };
       const key = catalog.keys.sequence(object.stateId);
-      if (state !== undefined) yield* wait(txn.put(key, state, undefined));
+      if (state !== undefined) yield* wait(txn.put(key, state.row, undefined));
     }
     const { id, schema, version } = object;
     yield* wait(txn.bumpFence({ ...unusedFence(id, version), isAnnounced: true }, lock));

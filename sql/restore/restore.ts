@@ -30,7 +30,9 @@ import {
 import type { RestoreTarget } from '../parser/ast/ast-restore.ts';
 import type { BackupSource } from './backup-catalog.ts';
 import { readCluster, readDatabases } from './backup-catalog.ts';
+import { storedFormOf } from './converted-values.ts';
 import { NewIds } from './new-ids.ts';
+import { warnOfSlots } from './open-slots.ts';
 import { planCluster } from './restore-cluster.ts';
 import { databaseInBackup, planDatabase } from './restore-database.ts';
 import type { Restore, RestorePlanner, TableLoad } from './restore-plan.ts';
@@ -65,6 +67,7 @@ export interface RestoreRequest {
 export interface Restored extends Loaded {
   readonly tableCount: number;
   readonly notices: ReadonlySet<string>;
+  readonly warnings: ReadonlyMap<string, string>;
 }
 
 export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Steps<Restored> {
@@ -72,7 +75,9 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
   const clockTarget = clockTargetOf(kv.now(), snapshot.endTs);
   const ids = new NewIds(ports.objectIds);
   const notices = new Set<string>();
-  const restore = { cluster: yield* readCluster(ports), ids, time: request.time, notices };
+  const warnings = new Map<string, string>();
+  const cluster = yield* readCluster(ports);
+  const restore = { cluster, ids, time: request.time, notices, warnings };
   const plan = yield* plannerOf(ports, restore, request);
   let tables: readonly TableLoad[] = [];
   yield* ports.inTransaction(function* (editor) {
@@ -90,10 +95,18 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
     const loaded = yield* loadRows({ ...ports, ids }, tables);
     yield* ports.inTransaction(function* (editor) {
       notices.clear();
+      warnings.clear();
       if ((yield* wait(endLoad(editor.ports.txn, key))) === undefined) throw loadWasDiscarded();
-      yield* (yield* plan(editor)).publish();
+      const final = yield* plan(editor);
+      for (const [i, table] of tables.entries()) {
+        yield* ports.yieldIfDue();
+        requireSameForm(table, must(final.tables[i]));
+      }
+      const filled = tables.filter(({ after }) => loaded.rows.has(after.id));
+      yield* warnOfSlots(editor.ports.txn, restore, filled);
+      yield* final.publish();
     });
-    return { ...loaded, tableCount: tables.length, notices };
+    return { ...loaded, tableCount: tables.length, notices, warnings };
   } catch (error) {
     // This does nothing if an ambiguous commit has published the tables. If it fails, the garbage sweeper repeats it.
     yield* wait(discardLoad(kv, key).catch(ignoreKvError));
@@ -111,7 +124,7 @@ function* plannerOf(
   if (target.kind === 'cluster') {
     const oids = databasesOf(restore.cluster.roles).map(({ oid }) => oid);
     const sources = yield* readDatabases(ports, oids);
-    return (editor) => planCluster(editor, restore, sources);
+    return (editor) => planCluster(editor, restore, sources, ports.scripts);
   }
   const database = databaseInBackup(restore, target.kind === 'database' ? target.name : name);
   const source = must((yield* readDatabases(ports, [database.oid]))[0]);
@@ -126,6 +139,16 @@ function* plannerOf(
   const oid = yield* wait(ports.objectIds.next());
   const wanted = { database, source, oid, name: target.newName ?? target.name };
   return (editor) => planDatabase(editor, restore, wanted);
+}
+
+/** The rows were written for the live types of the first plan. */
+function requireSameForm({ before, after }: TableLoad, final: TableLoad): void {
+  if (storedFormOf(before, after) === storedFormOf(before, final.after)) return;
+  throw new SqlError(
+    SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
+    `a type of table "${after.name}" was created or dropped during the restore`,
+    { hint: 'Nothing was restored. Run the statement again.' },
+  );
 }
 
 /** Returns the time to which the clock must rise so that timestamps and hidden row ids do not repeat, if it must. */

@@ -23,24 +23,35 @@ import type { LocalDescriptor } from '../objects/database/contents.ts';
 import { mapNodes } from './descriptor-nodes.ts';
 import type { Restore } from './restore-plan.ts';
 
-/** Matches the roles of the backup with the live roles of the same names. */
+/**
+ * Matches the roles of the backup with the live roles of the same names. An ordinary role never matches the bootstrap
+ * superuser, because its views and SECURITY DEFINER functions would then run as a superuser.
+ */
 export function rolesByName(restore: Restore, live: RolesDescriptor, user: number): RoleMap {
-  const byName = new Map(live.roles.map(({ name, oid }) => [name, oid]));
+  const ordinary = live.roles.filter(({ oid }) => oid >= FIRST_OBJECT_ID);
+  const byName = new Map(ordinary.map(({ name, oid }) => [name, oid]));
   const oids = new Map<number, number>();
   for (const { name, oid } of restore.cluster.roles.roles) {
     const found = byName.get(name);
     if (found !== undefined) oids.set(oid, found);
   }
-  return new RoleMap(restore, oids, user);
+  return new RoleMap(restore, oids, user, roleWithOid(live, BOOTSTRAP)?.name);
 }
 
 export class RoleMap {
   readonly #restore: Restore;
   readonly #oids: ReadonlyMap<number, number>;
   readonly #user: number;
+  readonly #bootstrapName: string | undefined;
 
   /** `oids` maps the OIDs in the backup to those in the target. Predefined roles and PUBLIC need no entry. */
-  constructor(restore: Restore, oids: ReadonlyMap<number, number>, user: number) {
+  constructor(
+    restore: Restore,
+    oids: ReadonlyMap<number, number>,
+    user: number,
+    bootstrapName?: string,
+  ) {
+    this.#bootstrapName = bootstrapName;
     this.#restore = restore;
     this.#oids = oids;
     this.#user = user;
@@ -52,8 +63,10 @@ export class RoleMap {
     const found = oid < FIRST_OBJECT_ID ? oid : this.#oids.get(oid);
     if (found !== undefined) return found;
     const name = roleWithOid(this.#restore.cluster.roles, oid)?.name ?? oid;
+    const problem =
+      name === this.#bootstrapName ? 'is the bootstrap superuser here' : 'does not exist';
     this.#restore.notices.add(
-      `role "${name}" does not exist, so its privileges are not restored and the current user owns its objects`,
+      `role "${name}" ${problem}, so its privileges are not restored and the current user owns its objects`,
     );
     return undefined;
   }

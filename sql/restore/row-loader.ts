@@ -19,10 +19,9 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { indexesOf } from '../objects/database/contents.ts';
 import { LOADING_VERSION } from '../objects/table/indexes/unpublished-tables.ts';
 import type { NewIds } from './new-ids.ts';
-import { storesOids } from './oid-values.ts';
 import type { TableLoad } from './restore-plan.ts';
 import type { TableEntry } from './translated-rows.ts';
-import { RowTranslator } from './translated-rows.ts';
+import { RowTranslator, needsTranslation } from './translated-rows.ts';
 
 /** The size at which a batch is committed, in staged parts (`bulkSizes.partBytes`). */
 const BATCH_PARTS = 3;
@@ -57,6 +56,7 @@ interface IndexLoad {
   readonly span: Span;
   readonly table: TableLoad;
   readonly isPrimary: boolean;
+  readonly isTranslated: boolean;
 }
 
 export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps<Loaded> {
@@ -73,11 +73,11 @@ export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps
     let at = 0;
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       while (must(indexes[at]).span.end <= rows.key(0)) at++;
-      const { table, isPrimary } = must(indexes[at]);
+      const { table, isPrimary, isTranslated } = must(indexes[at]);
       const { before, after } = table;
       if (isPrimary) counts.set(after.id, (counts.get(after.id) ?? 0) + rows.count);
       bytes += rows.sizeOf(0, rows.count);
-      if (storesOids(before)) {
+      if (isTranslated) {
         for (let from = 0; from < rows.count; from += DECODED_ROWS) {
           const stored = unpacked({ rows, from, to: Math.min(from + DECODED_ROWS, rows.count) });
           yield* batches.addEntries(yield* translator.translate(table, stored));
@@ -99,9 +99,10 @@ export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps
 
 function indexLoadsOf(table: TableLoad): IndexLoad[] {
   const { before } = table;
-  return (storesOids(before) ? [before.primary] : indexesOf(before)).map(({ id }) => {
+  const isTranslated = needsTranslation(table);
+  return (isTranslated ? [before.primary] : indexesOf(before)).map(({ id }) => {
     const span = prefixSpan(indexPrefix(before.id, id));
-    return { span, table, isPrimary: id === before.primary.id };
+    return { span, table, isPrimary: id === before.primary.id, isTranslated };
   });
 }
 

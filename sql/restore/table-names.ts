@@ -9,6 +9,7 @@ import type { IndexDescriptor, Ownable, TableDescriptor } from '../catalog/descr
 import { ownedSequenceIds } from '../catalog/descriptors.ts';
 import { childIdsOf } from '../catalog/partitions/inheritance-tree.ts';
 import { SYSTEM_SCHEMAS } from '../catalog/store/txn-catalog.ts';
+import { withRowRenamed } from '../catalog/tables/own-references.ts';
 import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import type { Place } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
@@ -55,7 +56,7 @@ export function* withNewNames(
 
   for (const [id, to] of places) {
     const table = must(objects.get(id)) as TableDescriptor;
-    named.set(id, { ...(yield* withNamedParts(names, table, to)), ...to });
+    named.set(id, withRowRenamed({ ...(yield* withNamedParts(names, table, to)), ...to }));
     for (const sequenceId of table.columns.flatMap(ownedSequenceIds)) {
       const sequence = must(objects.get(sequenceId));
       const name = yield* names.choose(to.schema, candidates(sequence.name, table, to));
@@ -105,7 +106,7 @@ function* withNamedParts(
 }
 
 /** Returns the candidate for an attempt. After the last candidate, numbers are appended to it. */
-function nameAt(wanted: readonly string[], attempt: number): string {
+export function nameAt(wanted: readonly string[], attempt: number): string {
   const suffix = attempt < wanted.length ? '' : String(attempt - wanted.length + 1);
   return truncateName(wanted[attempt] ?? must(wanted.at(-1)), NAME_BYTES - suffix.length) + suffix;
 }

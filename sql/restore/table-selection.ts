@@ -4,6 +4,7 @@ import { otherEnd } from '../catalog/dependencies.ts';
 import type { Ownable, Referrer, TableDescriptor } from '../catalog/descriptors.ts';
 import { isOwnable, ownedSequenceIds } from '../catalog/descriptors.ts';
 import { childIdsOf } from '../catalog/partitions/inheritance-tree.ts';
+import type { TriggerDescriptor } from '../catalog/routines/routines.ts';
 import { kindOf } from '../catalog/tables/table-kinds.ts';
 import { referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
@@ -110,7 +111,12 @@ function detached(
     const left = referrers.filter(({ tableId }) => selected.has(tableId));
     return left.length === 0 ? undefined : left;
   };
-  const own = { ...table, referencedBy: kept(table.referencedBy) };
+  const triggers = table.triggers?.filter((each) => !isInheritedFromOutside(each, table, selected));
+  const own = {
+    ...table,
+    referencedBy: kept(table.referencedBy),
+    triggers: triggers?.length === 0 ? undefined : triggers,
+  };
   if ((own.referencedBy?.length ?? 0) < (table.referencedBy?.length ?? 0))
     notices.add(`foreign keys of other tables that referenced "${table.name}" are not restored`);
   if (table.family === undefined) return own;
@@ -135,10 +141,21 @@ function detached(
     primary: local(own.primary),
     indexes: own.indexes.map(local),
     foreignKeys: own.foreignKeys.map(local),
-    triggers: own.triggers?.map(local),
   };
   makeOrphansLocal(orphan, parents);
   return orphan;
+}
+
+/** As in DETACH PARTITION, a partition loses the copies of the triggers of an ancestor that it leaves. */
+function isInheritedFromOutside(
+  { parentOid }: TriggerDescriptor,
+  { family }: TableDescriptor,
+  selected: ReadonlyMap<number, TableDescriptor>,
+): boolean {
+  if (parentOid === undefined) return false;
+  const parent = selected.get(family?.parentIds[0] ?? 0);
+  const original = parent?.triggers?.find(({ oid }) => oid === parentOid);
+  return !parent || !original || isInheritedFromOutside(original, parent, selected);
 }
 
 /** Follows the edges that the tables declare. The backup's stored graph is not used, because it may be stale. */

@@ -1,7 +1,9 @@
 /**
- * Restores the rows of tables that store OIDs (oid-values.ts). Their keys, their index entries and even their partition
- * may change with the OIDs, so these rows are decoded and encoded again. All other rows are copied as bytes.
+ * Restores the rows of tables that store OIDs (oid-values.ts), or whose live types are stored differently
+ * (converted-values.ts). Their keys, their index entries and even their partition may change, so these rows are decoded
+ * and encoded again. All other rows are copied as bytes.
  */
+import { must } from '../../src/base/assert.ts';
 import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
@@ -12,13 +14,18 @@ import { notSupported } from '../errors/sql-error.ts';
 import { satisfiesPartitionConstraint } from '../exec/tables/partition-routes.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import type { Row } from '../types/datum.ts';
+import { convertValue, needsConversion } from './converted-values.ts';
 import type { NewIds } from './new-ids.ts';
-import { mapOids } from './oid-values.ts';
+import { mapOids, storesOids } from './oid-values.ts';
 import type { TableLoad } from './restore-plan.ts';
 
 /** A row or an index entry, with the table that it belongs to. */
 export interface TableEntry extends KvRow {
   readonly tableId: number;
+}
+
+export function needsTranslation({ before, after }: TableLoad): boolean {
+  return storesOids(before) || needsConversion(before, after);
 }
 
 export class RowTranslator {
@@ -47,7 +54,10 @@ export class RowTranslator {
     for (const row of rows) mapped(row, (id) => (seen.add(id), id));
     yield* this.#ids.reserve(seen);
     return rows.flatMap((each) => {
-      const translated = codecOf(after).withGenerated(mapped(each, this.#ids.ofValue));
+      const converted = mapped(each, this.#ids.ofValue).map((value, i) =>
+        convertValue(value, must(before.columns[i]).type, must(after.columns[i]).type),
+      );
+      const translated = codecOf(after).withGenerated(converted);
       const [table, row] = this.#placed(after, translated);
       const codec = codecOf(table);
       const pieces = codec.primaryPieces(row);
@@ -73,8 +83,8 @@ export class RowTranslator {
       if (!isOwnKey && satisfiesPartitionConstraint(leaf, moved)) return [leaf, moved];
     }
     throw notSupported(
-      `cannot restore table "${table.name}" because a row fits no partition with its new OIDs`,
-      'Restored objects get new OIDs, and this table is partitioned by such a value.',
+      `cannot restore table "${table.name}" because a row fits no partition with its new values`,
+      'The table is partitioned by an OID, or by the hash of an enum that was created again. For an enum, use RESTORE DATABASE ... AS.',
     );
   }
 }

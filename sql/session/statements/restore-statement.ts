@@ -4,6 +4,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';
 import type { RestoreStatement } from '../../parser/ast/ast-restore.ts';
 import type { RestorePorts } from '../../restore/restore.ts';
@@ -82,13 +83,15 @@ export function* runRestore(
       yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
       closedSequenceState(row) {
         const { last, isCalled } = decodeState(row);
-        return encodeState({ last, isCalled, takeId: undefined });
+        return { last, isCalled, row: encodeState({ last, isCalled, takeId: undefined }) };
       },
       inTransaction: (work) => inTransaction(ctx, job, mode, work),
     };
     const restored = yield* restoreFrom(ports, { target, database, dropsForeignKeys, time });
     for (const message of restored.notices)
       ctx.notice(mode.sink, { severity: 'NOTICE', sqlState: '00000', message });
+    for (const [message, hint] of restored.warnings)
+      ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
     let rows = 0;
     for (const [tableId, count] of restored.rows) {
       // Automatic ANALYZE learns of the rows in this way.

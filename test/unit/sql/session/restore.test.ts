@@ -17,7 +17,7 @@ import {
 } from '../../../support/older-catalog.ts';
 import { restoreDifferences } from '../../../support/restore-equivalence.ts';
 import type { Harness } from '../../../support/sql-harness.ts';
-import { linesOf } from '../../../support/sql-harness.ts';
+import { harnessOver, linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 const ROWS = 500;
 /** The rows are so large that the first ones are committed before the last ones are read. */
@@ -174,7 +174,98 @@ it('restores roles into a new cluster without locking out the operator', async (
       `SELECT rolname, rolsuper, rolcanlogin, rolpassword IS NULL FROM pg_authid WHERE oid > 16000 ORDER BY 1;
        SELECT current_user, tableowner, pg_has_role('app', 'admin', 'member') FROM pg_tables WHERE tablename = 't'`,
     ),
-  ).toEqual(['admin|t|t|f', 'app|f|t|f', 'extra|f|f|t', 'admin|app|t']);
+  ).toEqual(['admin|t|t|f', 'app|f|t|f', 'extra|f|f|t', 'admin|app|f']);
+});
+
+describe('the bootstrap superuser of a restored cluster', () => {
+  const ROLES = `SELECT rolname, rolsuper, rolcanlogin, rolconfig FROM pg_roles WHERE rolname !~ '^(pg_|admin_1)' ORDER BY 1;
+    SELECT roleid::regrole, member::regrole FROM pg_auth_members WHERE member > 16000 ORDER BY roleid::regrole::text;
+    SELECT relname, relowner::regrole, relacl FROM pg_class WHERE relname ~ '^of_' ORDER BY 1;
+    SELECT nspname, nspowner::regrole FROM pg_namespace ORDER BY 1;
+    SELECT defaclrole::regrole, defaclacl FROM pg_default_acl`;
+  const renamedSource = (): Promise<LocalKv> =>
+    sourceWith(
+      'CREATE ROLE dba SUPERUSER; CREATE TABLE of_admin (); CREATE SCHEMA s; SET SESSION AUTHORIZATION dba',
+      `ALTER ROLE postgres RENAME TO admin; CREATE ROLE postgres; CREATE ROLE app IN ROLE postgres;
+       CREATE ROLE deputy IN ROLE admin; ALTER ROLE admin SET work_mem = '1MB'; ALTER ROLE postgres SET work_mem = '2MB';
+       CREATE TABLE of_postgres (); ALTER TABLE of_postgres OWNER TO postgres; GRANT SELECT ON of_admin TO postgres;
+       ALTER DEFAULT PRIVILEGES FOR ROLE admin GRANT SELECT ON TABLES TO postgres`,
+    );
+
+  it.each([
+    'SELECT',
+    'CREATE ROLE admin SUPERUSER LOGIN; SET SESSION AUTHORIZATION admin',
+    'CREATE ROLE dba SUPERUSER; SET SESSION AUTHORIZATION dba; ALTER ROLE postgres RENAME TO app',
+  ])('has its name and rights after %s', async (setup) => {
+    const source = await renamedSource();
+    const expected = await linesOf(await harnessOver(source, makeHarness().time).open(), ROLES);
+    expect(expected).toContain('postgres|f|f|{work_mem=2MB}');
+    const session = await restoringHarness({ source }).open();
+    await linesOf(session, setup);
+    await linesOf(session, CLUSTER);
+    expect(await linesOf(session, ROLES)).toEqual(expected);
+  });
+
+  it('does not stand for an ordinary role of its name in RESTORE TABLE', async () => {
+    const session = await restoringHarness({ source: await renamedSource() }).open();
+    await linesOf(session, 'CREATE ROLE dba SUPERUSER; SET SESSION AUTHORIZATION dba');
+    await linesOf(session, "RESTORE TABLE of_postgres FROM 'file:b'");
+    const owner = "SELECT tableowner FROM pg_tables WHERE tablename = 'of_postgres'";
+    expect(await linesOf(session, owner)).toEqual(['dba']);
+  });
+});
+
+describe('a cluster with the coord extension', () => {
+  const KEY = "INSERT INTO coord.kv (key, value) VALUES ('k', 'v')";
+  const KEYS = 'SELECT count(*) FROM coord.kv';
+
+  it.each([
+    [`CREATE EXTENSION coord; ${KEY}; SELECT coord.next('n')`, ['1', '2']],
+    ['CREATE TABLE t ()', ['0', '1']],
+  ])('is empty for a backup of %s', async (sql, expected) => {
+    const target = restoringHarness({ source: await sourceWith(sql) });
+    const [session, other] = [await target.open(), await target.open()];
+    const state = `${KEYS}; SELECT coord.next('n')`;
+    await linesOf(session, 'CREATE EXTENSION coord');
+    await linesOf(other, `BEGIN; ${state}; ROLLBACK`);
+    await linesOf(session, KEY);
+    await expect(linesOf(session, CLUSTER)).rejects.toMatchObject({
+      detail: 'Table coord.kv in database "postgres" has rows.',
+    });
+    await linesOf(session, 'DELETE FROM coord.kv');
+    await linesOf(session, CLUSTER);
+    expect(await linesOf(other, state)).toEqual(expected);
+    expect(await linesOf(session, 'SELECT * FROM quorate_check_catalog()')).toEqual([]);
+    await linesOf(session, 'DROP EXTENSION coord');
+  });
+});
+
+it('fails if a type for which it has converted the rows is dropped meanwhile', async () => {
+  const source = await sourceWith(
+    "CREATE TYPE e AS ENUM ('a', 'b'); CREATE TABLE t (e e); INSERT INTO t VALUES ('a')",
+  );
+  const target = restoringHarness({
+    source,
+    async beforeRows(rows) {
+      if (rows.key(0) >= TABLES_SPAN.start) await linesOf(await target.open(), 'DROP TYPE e');
+    },
+  });
+  const session = await target.open();
+  await linesOf(session, "CREATE TYPE e AS ENUM ('first', 'a', 'b')");
+  await expect(linesOf(session, RESTORE)).rejects.toThrow('was created or dropped during');
+});
+
+it('repairs the checks that an older release left with a former name of their table', async () => {
+  const source = await sourceWith('CREATE TABLE t (n int CHECK (n > 0))');
+  await editCatalog(source, (txn) =>
+    editDescriptors(txn, (field, value) => (field === 'sql' ? 'public.old.n > 0' : value)),
+  );
+  const session = await restoringHarness({ source }).open();
+  await linesOf(session, CLUSTER);
+  await linesOf(session, 'INSERT INTO t VALUES (1)');
+  const definition =
+    "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 't'::regclass";
+  expect(await linesOf(session, definition)).toEqual(['CHECK ((n > 0))']);
 });
 
 it('raises the clock above the backup, unless that is far in the future', async () => {

@@ -1,0 +1,29 @@
+/**
+ * Warns of the replication slots that miss restored rows. The rows are loaded before their tables exist, so no slot
+ * decodes them, but it does decode their later changes.
+ */
+import type { KvTxn } from '../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../src/base/steps.ts';
+import { wait } from '../../src/base/steps.ts';
+import { isPublishable } from '../catalog/publications.ts';
+import { slotDefinitions } from '../replication/slots/slot-rows.ts';
+import type { Restore, TableLoad } from './restore-plan.ts';
+
+/** Runs in the publishing transaction, so a slot that it does not see has the rows in its snapshot. */
+export function* warnOfSlots(
+  txn: KvTxn,
+  { warnings }: Restore,
+  loaded: readonly TableLoad[],
+): Steps<void> {
+  const tables = loaded.filter(({ after }) => isPublishable(after));
+  if (tables.length === 0) return;
+  for (const { name, database } of yield* wait(slotDefinitions(txn))) {
+    const [first, ...others] = tables.filter((each) => each.database === database);
+    if (first === undefined) continue;
+    const more = others.length === 0 ? '' : ` and ${others.length} more`;
+    warnings.set(
+      `replication slot "${name}" does not receive the restored rows of table "${first.after.name}"${more}`,
+      'Its consumer must copy the rows again if it follows the table. To send rows through the slot, restore them under another name and use INSERT ... SELECT.',
+    );
+  }
+}
