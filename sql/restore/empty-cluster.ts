@@ -43,7 +43,7 @@ export function* requireEmpty(
       schemas.find((each) => each.oid >= FIRST_OBJECT_ID && each.name !== coord?.schema) ??
       extensions.find((each) => each !== coord) ??
       subscriptionsIn(live, oid)[0];
-    if (found !== undefined && 'kind' in found && isScriptMember(found as Descriptor)) {
+    if (found !== undefined && 'kind' in found && isScriptMember(found)) {
       throw notEmpty(
         `Table ${COORD}.${found.name} in database "${name}" has rows.`,
         `Stop the clients of etcd's API and run DROP EXTENSION ${COORD}, which deletes its keys and leases. Or start a new cluster.`,

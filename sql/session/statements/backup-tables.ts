@@ -46,7 +46,7 @@ export function* showBackupTables(
     const rows = yield* tableRows({
       snapshot,
       yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
-      closedSequenceState: () => new Uint8Array(),
+      closedSequenceState: () => ({ last: 0n, isCalled: false, row: new Uint8Array() }),
     });
     sink.columns(BACKUP_TABLE_COLUMNS);
     for (const row of rows) yield* wait(sink.row(row));
