@@ -37,6 +37,7 @@ async function restart(
   disk: SimDisk,
   entries: readonly (readonly [number, number])[],
   isVotingMember = (): boolean => true,
+  isOverfull = (): boolean => false,
 ): Promise<{
   readonly group: RaftGroup;
   readonly log: RaftLogStore;
@@ -84,7 +85,7 @@ async function restart(
       takeOver: () => Promise.resolve(false),
       onMerged: () => undefined,
       isVotingMember,
-      isOverfull: () => false,
+      isOverfull,
     },
     host,
     { state, log: ranges.get(state.rangeId), ticks: 0 },
@@ -164,6 +165,33 @@ it.each([
     expect(group.raft.isLeader).toBe(leads);
   },
 );
+
+it('takes no entries while its memtable is overfull, but shows the leader that they are missing', async () => {
+  let isOverfull = true;
+  const { group, sent } = await restart(
+    new SimDisk(),
+    span(90, 100, 5),
+    undefined,
+    () => isOverfull,
+  );
+  const entries = [{ index: 101, term: 9, data: Buffer.alloc(20) }];
+  const append = {
+    kind: 'append',
+    prevIndex: 100,
+    prevTerm: 5,
+    entries,
+    commit: 100,
+    sentAt: 0,
+  } as const;
+  ask(group, append);
+  expect([group.raft.lastIndex, sent]).toEqual([100, []]);
+  ask(group, { kind: 'heartbeat', commit: 100, sentAt: 0 });
+  ask(group, { ...append, prevIndex: 101, prevTerm: 9, entries: [] });
+  expect(sent.map(({ kind }) => kind)).toEqual(['heartbeatReply', 'appendReply']);
+  isOverfull = false;
+  ask(group, append);
+  expect(group.raft.lastIndex).toBe(101);
+});
 
 describe('a replica without data', () => {
   it('votes after losing contact with its leader, but never becomes leader', async () => {
