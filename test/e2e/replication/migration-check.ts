@@ -207,9 +207,11 @@ export function testMigrationCheck(
     ]);
   });
 
-  it('reports orphans and roles, and accepts grants on an extension', async () => {
+  it('reports orphans, expiring rows and roles, and accepts grants on an extension', async () => {
     const schema = `
       CREATE ROLE check_reader LOGIN IN ROLE pg_read_all_data; CREATE ROLE check_guest LOGIN; CREATE ROLE check_app;
+      CREATE TABLE offers (until timestamptz PRIMARY KEY CHECK (until > now()));
+      CREATE TABLE terms (until timestamptz PRIMARY KEY CHECK (until + interval '1 day' > until::date));
       CREATE EXTENSION pgcrypto; GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO check_app;
       CREATE TABLE visits (id int PRIMARY KEY) PARTITION BY RANGE (id);
       CREATE TABLE old_visits PARTITION OF visits DEFAULT;
@@ -218,6 +220,7 @@ export function testMigrationCheck(
     const flags = ['--skip-rows=old_visits', '--skip-rows=views'];
     const { report, problems } = await check('15', 'orphans', '', schema, ...flags);
     expect(problems, report).toEqual(['fk constraint public.clicks clicks_id_fkey']);
+    expect(report).toContain('warning: table public.offers\n  A check constraint reads the clock');
     expect(report).toMatch(/check_reader.*\n.*The migration creates it/);
     expect(report).toMatch(/check_guest.*\n.*It is not copied/);
   });

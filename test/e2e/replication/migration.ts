@@ -28,6 +28,9 @@ const SCHEMA = `
   ALTER TABLE legacy ADD CONSTRAINT above CHECK (n > 0) NOT VALID;
   COMMENT ON CONSTRAINT above ON legacy IS 'since May';
   ALTER DOMAIN amount ADD CHECK (VALUE > 0) NOT VALID;
+  CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 2 * n; END';
+  CREATE UNIQUE INDEX ON legacy (twice(id));
+  CREATE FUNCTION scratch() RETURNS void LANGUAGE plpgsql AS 'BEGIN CREATE TEMP TABLE work (n int); END';
   CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING`;
 
 /** Inserts into whichever database accepts writes, as an application behind a failover proxy would. */

@@ -50,8 +50,13 @@ export async function checkStoredExpressions(
         throw error;
       });
     if (rows.length === 0) continue;
+    const schema = await postgres.value(
+      `SELECT relnamespace::regnamespace FROM pg_class WHERE oid = ${oid}`,
+    );
     const error = await attempt(transaction, [
-      "SET LOCAL session_replication_role = replica; SET LOCAL search_path = ''",
+      // A subscription writes a table with these settings.
+      'SET LOCAL session_replication_role = replica',
+      `SET LOCAL search_path = pg_catalog, ${schema}, pg_temp`,
       `INSERT INTO ${sql} (${list}) OVERRIDING SYSTEM VALUE VALUES ${rows.join()}`,
       'ROLLBACK TO attempt',
     ]);

@@ -21,6 +21,13 @@ const COLUMNS =
 const HASHED_ALIKE = `'{int2, int4, int8, numeric, bool, text, varchar, bpchar, bytea, uuid, date, time, timestamp,
   timestamptz}'::regtype[]`;
 
+/** The text of an expression tree has the OID of each function that it calls. */
+const HAS_CHANGING_CHECK = String.raw`c.oid IN (
+  SELECT conrelid FROM pg_constraint WHERE contype = 'c' AND convalidated AND (conbin::text ~ '\{SQLVALUEFUNCTION'
+    OR EXISTS (SELECT FROM regexp_matches(conbin::text, ':funcid (\d+)', 'g') m JOIN pg_proc p ON p.oid = m[1]::oid
+      WHERE provolatile <> 'i'
+        AND (pronamespace <> 'pg_catalog'::regnamespace OR proname ~ '^now$|^\w+_timestamp$' AND pronargs = 0))))`;
+
 const SKIP_ROWS = 'leave it empty with --skip-rows';
 
 type Check = (condition: string, finding: (table: Relation) => Finding) => Promise<void>;
@@ -159,6 +166,13 @@ export async function checkTableContents(
       ),
     );
   }
+  await check(`relkind = 'r' AND ${HAS_CHANGING_CHECK}`, ({ name }) =>
+    warning(
+      `table ${name}`,
+      'A check constraint reads the clock or calls a function that is not immutable. The copy evaluates it again.',
+      'A row that violates it by then stops the copy. To avoid that, add the constraint again with NOT VALID.',
+    ),
+  );
   await check(
     "c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))",
     ({ name }) =>
