@@ -147,7 +147,8 @@ export function publishedAs(
   if (table === undefined || !isPublishable(table)) return undefined;
   const topmost = lineage.findLast(
     (each) =>
-      publication.isForAllTables ||
+      // A subscriber has no use for the leases and locks of an extension, and usually lacks their tables.
+      (publication.isForAllTables && each.extensionOid === undefined) ||
       listingOf(publication, each.id) !== undefined ||
       coversSchema(publication, each.schema),
   );
