@@ -278,7 +278,10 @@ export class SqlSessionFactory implements SessionFactory {
       requireReplicationRole(roles, role, 'start walsender');
     const shared = this.#databases.stateOf(database.oid);
     shared.catalogCache.put(roles);
-    const ctx = new SessionState(shared, options, this.#options.serverSettings);
+    const ctx = new SessionState(shared, options, {
+      roleOid: role?.oid,
+      serverSettings: this.#options.serverSettings,
+    });
     const ofRole = initialSettings(roles, role?.oid ?? 0);
     ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
     const session = new QuorateSession(ctx);

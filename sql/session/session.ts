@@ -102,6 +102,7 @@ export class QuorateSession implements Session {
   constructor(ctx: SessionState) {
     this.#ctx = ctx;
     this.#runner = new StatementRunner(ctx);
+    ctx.startSession = startSession;
     ctx.runner = new RoutineRunner(ctx, this.#runner);
     ctx.replayer = this.#replayer = new Replayer(ctx, {
       run: (job, mode) => this.#runWith(ctx.sequences, job, mode),
@@ -691,6 +692,10 @@ export class QuorateSession implements Session {
   #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => this.#ctx.shared.env.scheduler.defer(resolve));
   }
+}
+
+function startSession(ctx: SessionState): QuorateSession {
+  return new QuorateSession(ctx);
 }
 
 /** EXECUTE counts for the prepared statement. A portal counts once, however often it is executed. */

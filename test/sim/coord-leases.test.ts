@@ -165,6 +165,43 @@ describe('the expiry of leases', () => {
     expect(await client.ask('SELECT who FROM log ORDER BY 1')).toBe('ann ann ann ann go');
   });
 
+  it.each(['expiry', 'revocation'])(
+    'frees a lock if a trigger makes every %s abort',
+    async (how) => {
+      const coord = await CoordSetting.start(`${MEMBERS} CREATE TABLE busy AS SELECT 0 AS n;
+      CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        PERFORM n FROM busy; PERFORM pg_sleep(4); RETURN NULL; END $$;
+      CREATE TRIGGER t AFTER DELETE ON members EXECUTE FUNCTION f()`);
+      const [client, writer] = [await coord.connect(1), await coord.connect(2)];
+      const lease = await client.ask(`SELECT coord.grant_lease('${how === 'expiry' ? 2 : 999} s')`);
+      await client.ask(`SELECT coord.lock('x', ${lease})`);
+      writer.begin(
+        `DO $$ BEGIN LOOP UPDATE busy SET n = n + 1; COMMIT; PERFORM pg_sleep(2); END LOOP; END $$`,
+      );
+      if (how === 'expiry') await coord.setting.world.run(BOUND_MS + 13_000);
+      else {
+        const call = client.begin(`SELECT coord.revoke_lease(${lease})`);
+        await coord.setting.world.run(40_000, () => call.result !== undefined);
+        expect(call.result).toBe('t');
+      }
+      expect(
+        await client.ask('SELECT ended FROM coord.leases UNION ALL SELECT false FROM coord.locks'),
+      ).toBe('t');
+    },
+  );
+
+  it('completes a revocation whose cascade was too slow for the statement', async () => {
+    const coord = await CoordSetting.start(`${MEMBERS}
+      CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(2); RETURN NULL; END $$;
+      CREATE TRIGGER t AFTER DELETE ON members FOR EACH ROW EXECUTE FUNCTION f()`);
+    const client = await coord.connect(1);
+    await client.ask(`${join(1, 1, '1 h')}; SET statement_timeout = '1 s'`);
+    const left = 'SELECT ended FROM members JOIN coord.leases ON id = lease';
+    expect(await client.ask(`SELECT coord.revoke_lease(lease) FROM members; ${left}`)).toBe('t');
+    await coord.setting.world.run(3000);
+    expect(await client.ask(`${LEASES} UNION SELECT count(*) FROM members`)).toBe('0');
+  });
+
   it('is not held up by a paused client, and neither are renewals', async () => {
     const coord = await CoordSetting.start(MEMBERS);
     const { world } = coord.setting;

@@ -4,6 +4,7 @@ import type { RequestOp } from '../../sql/coord/keys/key-requests.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { modifiedAt, pairOf, put, range, remove, watching } from '../support/etcd-requests.ts';
+import { LOCK_WAIT_MS } from '../../sql/coord/keys/revision-row.ts';
 import { callBy, EtcdSetting, ROOT } from './etcd-setting.ts';
 
 const COMPACTED = 'required revision has been compacted';
@@ -191,6 +192,20 @@ describe("etcd's keys", () => {
       expect(await etcd.pairs(1, 'a')).toEqual(['a=2']);
     },
   );
+
+  it('does not wait for a SQL transaction that writes other keys with immediate constraints', async () => {
+    const etcd = await EtcdSetting.start({}, 1);
+    const { setting } = etcd;
+    const before = await etcd.put(1, 'a', '1');
+    const client = await etcd.settle(setting.connect(1));
+    const insert = `INSERT INTO coord.kv (key, value) VALUES ('b', '')`;
+    await setting.all(client, ['BEGIN', 'SET CONSTRAINTS ALL IMMEDIATE', insert]);
+    const startMs = setting.world.nowMs;
+    const between = await etcd.put(1, 'a', '2');
+    expect(setting.world.nowMs - startMs).toBeLessThan(LOCK_WAIT_MS);
+    expect(await setting.all(client, ['COMMIT'])).toEqual(['COMMIT']);
+    expect([between > before, (await etcd.revision(1)) > between]).toEqual([true, true]);
+  });
 
   it('checks privileges, also while a watch runs', async () => {
     const etcd = await EtcdSetting.start();

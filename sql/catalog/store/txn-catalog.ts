@@ -171,6 +171,12 @@ export class TxnCatalog {
     return new TxnCatalog(this.#txn, this.#kv, new CatalogCache(database), caller);
   }
 
+  /** Takes over the uncommitted changes and the view of another catalog of the same transaction. */
+  continueFrom(other: TxnCatalog): void {
+    this.#isAtSnapshot = other.#isAtSnapshot;
+    this.rollbackTo(other.mark());
+  }
+
   /** Switches to a wrapper of the same transaction that also covers the session's temporary objects. */
   switchTxn(txn: SessionTxn): void {
     this.#txn = txn;

@@ -43,6 +43,17 @@ export function writeRevisionRow(
  * transaction cannot keep a lease from ending. The caller must retry after `conflict` or `snapshot_moved`.
  */
 export function* deleteKeysOfLease(txn: KvTxn, tables: KeyTables, lease: bigint): Steps<void> {
+  if (!(yield* deleteKeysWithoutRevision(txn, tables, lease))) return;
+  yield* lockRevisionRow(txn, tables);
+  yield* wait(writeRevisionRow(txn, tables, 'delete'));
+}
+
+/** Returns whether the lease had keys. The transaction must then write the revision row before it commits. */
+export function* deleteKeysWithoutRevision(
+  txn: KvTxn,
+  tables: KeyTables,
+  lease: bigint,
+): Steps<boolean> {
   const cursor = txn.scan(tables.leaseSpan(lease), tables.keys.fence);
   let hasKeys = false;
   try {
@@ -54,7 +65,5 @@ export function* deleteKeysOfLease(txn: KvTxn, tables: KeyTables, lease: bigint)
   } finally {
     cursor.close();
   }
-  if (!hasKeys) return;
-  yield* lockRevisionRow(txn, tables);
-  yield* wait(writeRevisionRow(txn, tables, 'delete'));
+  return hasKeys;
 }

@@ -1,4 +1,5 @@
 /** The leases of one database at one node: the calls of `Leases`, and the background work that expires them. */
+import { must } from '../../../src/base/assert.ts';
 import { asBuffer } from '../../../src/base/bytes.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
@@ -23,6 +24,11 @@ import { RenewalBatcher } from './renewal-batcher.ts';
 /** Every node keeps a few hundred bytes for each lease. */
 const LEASES_MAX = 250_000;
 const RESTART_MS = 250;
+/** Fewer than a session's automatic retries, so that a revocation in autocommit mode succeeds in the end. */
+const REVOCATION_TRIES_MAX = 8;
+/** A slow attempt counts once for each such period, because automatic retries also have a time limit. */
+const TRY_MS = 125;
+const COUNTED_REVOCATIONS_MAX = 1024;
 
 export interface DatabaseLeasesPorts extends LeasePorts {
   readonly cascade: Cascade;
@@ -33,6 +39,8 @@ export class DatabaseLeases implements Leases {
   readonly #ports: DatabaseLeasesPorts;
   readonly #renewals: RenewalBatcher;
   readonly #ender: LeaseEnder;
+  /** How often sessions have tried to delete each lease with its ephemeral rows, oldest first. */
+  readonly #revocationTries = new Map<bigint, number>();
   #expiry: LeaseExpiry | undefined;
   #following: AbortController | undefined;
   #restart: Timer | undefined;
@@ -135,6 +143,18 @@ export class DatabaseLeases implements Leases {
     };
     await this.#ender.end([target], caller.signal);
     return wasLive;
+  }
+
+  /** Returns false after too many attempts, because another role's trigger or writes can make every one abort. */
+  mayCascadeAgain(id: bigint): boolean {
+    return (this.#revocationTries.get(id) ?? 0) < REVOCATION_TRIES_MAX;
+  }
+
+  /** Counts a session's attempt to delete a lease with its ephemeral rows. */
+  noteCascade(id: bigint, elapsedMs: number): void {
+    const counts = this.#revocationTries;
+    counts.set(id, (counts.get(id) ?? 0) + Math.max(1, elapsedMs / TRY_MS));
+    if (counts.size > COUNTED_REVOCATIONS_MAX) counts.delete(must(counts.keys().next().value));
   }
 
   async describe(caller: LeaseCaller, id: bigint): Promise<LeaseState | undefined> {

@@ -8,7 +8,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { cancellationOf, untilAborted } from '../../../src/base/cancellation.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { isAbort, KvError } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
@@ -26,6 +26,8 @@ import { commitOnce, inOwnTransaction, isRetryable, retrying } from './lease-tab
  * range fails sooner, and is repeated.
  */
 const ATTEMPT_MS = 10_000;
+/** Conflicts fail a deletion once there have been `many`, or `few` that together took as long as one attempt may. */
+const CONFLICTS = { few: 3, many: 50 };
 const LOCK_WAIT_MS = 100;
 const WARNING_INTERVAL_MS = 1000;
 
@@ -54,11 +56,9 @@ interface Limits {
 
 class CascadeFailure extends Error {
   override readonly name = 'CascadeFailure';
-  readonly isTimeout: boolean;
 
-  constructor(cause: unknown, isTimeout: boolean) {
+  constructor(cause: unknown) {
     super('a cascade failed', { cause });
-    this.isTimeout = isTimeout;
   }
 }
 
@@ -73,16 +73,26 @@ export class LeaseEnder {
   }
 
   /** Ends the leases in one commit, unless a cascade fails. Returns the number of live leases that it ended. */
-  async end(targets: readonly LeaseTarget[], signal: AbortSignal): Promise<number> {
+  end(targets: readonly LeaseTarget[], signal: AbortSignal): Promise<number> {
+    return this.#end(targets, signal, this.#ports.env.clock.monotonicMs() + ATTEMPT_MS);
+  }
+
+  async #end(
+    targets: readonly LeaseTarget[],
+    signal: AbortSignal,
+    searchUntilMs: number,
+  ): Promise<number> {
     try {
       return await this.#delete(targets, { attemptMs: ATTEMPT_MS, signal });
     } catch (error) {
       if (!(error instanceof CascadeFailure)) throw error;
       // Searching the batch for a slow lease would delay all of them several times as long.
-      if (targets.length > 1 && !error.isTimeout) {
+      if (targets.length > 1 && this.#ports.env.clock.monotonicMs() < searchUntilMs) {
         const middle = targets.length >> 1;
         const halves = [targets.slice(0, middle), targets.slice(middle)];
-        const [first = 0, second = 0] = await Promise.all(halves.map((h) => this.end(h, signal)));
+        const [first = 0, second = 0] = await Promise.all(
+          halves.map((h) => this.#end(h, signal, searchUntilMs)),
+        );
         return first + second;
       }
       this.#report(targets, error);
@@ -103,22 +113,30 @@ export class LeaseEnder {
   }
 
   #delete(targets: readonly LeaseTarget[], limits: Limits): Promise<number> {
-    const { database } = this.#ports;
-    const { signal } = limits;
+    const { database, env } = this.#ports;
+    const { signal, attemptMs } = limits;
+    const lateMs = env.clock.monotonicMs() + attemptMs;
+    let conflicts = 0;
     return retrying(database, signal, async (tables) => {
       if (!hasUserCascades(tables))
         return commitOnce(database, signal, (txn) => endNatively(txn, tables, targets, 'delete'));
       try {
-        return await this.#deleteByCascade(tables, targets, limits, false);
+        return await this.#deleteByCascade(tables, targets, limits, false).catch(
+          (error: unknown) => {
+            if (!(error instanceof CascadeFailure)) throw error;
+            // A paused client may hold a lock on one of the rows. It then gets a conflict at its commit.
+            return this.#deleteByCascade(tables, targets, limits, true);
+          },
+        );
       } catch (error) {
-        if (!(error instanceof CascadeFailure)) throw error;
-        // A paused client may hold a lock on one of the rows. It then gets a conflict at its commit.
-        return this.#deleteByCascade(tables, targets, limits, true);
+        // A trigger that reads a busy table can make every attempt abort.
+        const conflictsMax = env.clock.monotonicMs() < lateMs ? CONFLICTS.many : CONFLICTS.few;
+        throw isAbort(error) && ++conflicts >= conflictsMax ? new CascadeFailure(error) : error;
       }
     });
   }
 
-  /** Conflicts and unavailable ranges are no reason to mark a lease, so they are not a `CascadeFailure`. */
+  /** One conflict or an unavailable range is no reason to mark a lease, so neither is a `CascadeFailure`. */
   async #deleteByCascade(
     tables: LeaseTables,
     targets: readonly LeaseTarget[],
@@ -145,7 +163,7 @@ export class LeaseEnder {
     } catch (error) {
       if (state.timer === undefined || signal.aborted || isRetryable(error)) throw error;
       if (error instanceof KvError && error.code === 'unavailable') throw error;
-      throw new CascadeFailure(error, attempt.signal.aborted);
+      throw new CascadeFailure(error);
     } finally {
       state.timer?.cancel();
       cancellationOf(signal).offCancel(cancel);
@@ -170,7 +188,7 @@ export function* detachLease(txn: KvTxn, tables: LeaseTables, id: bigint): Steps
   yield* deleteRow(txn, tables.renewals, [id, null]);
 }
 
-function hasUserCascades({ leases, locks, queue, keys }: LeaseTables): boolean {
+export function hasUserCascades({ leases, locks, queue, keys }: LeaseTables): boolean {
   const own = [locks, queue, keys].map(({ table }) => table.id);
   const { referencedBy = [] } = leases.table;
   return referencedBy.some(({ tableId }) => !own.includes(tableId));

@@ -12,12 +12,14 @@ import { MemoryBudget } from '../memory-budget.ts';
 import type { StatementMemory } from '../node-memory.ts';
 import type { ExecPorts } from '../operator.ts';
 import { RowStore } from '../spill/row-store.ts';
-import type { RowEvent } from '../triggers/trigger-host.ts';
+import type { Firing, RowEvent } from '../triggers/trigger-host.ts';
 
 /** The fields of a constraint that determine when it is checked. */
 export interface TimedConstraint {
   readonly oid?: number | undefined;
   readonly timing?: ConstraintTiming | undefined;
+  /** True if SET CONSTRAINTS does not apply to the constraint. */
+  readonly isAlwaysDeferred?: boolean;
 }
 
 /** Identifies the handler of a deferred event by ids, because descriptors may change before the event fires. */
@@ -28,7 +30,7 @@ export type Deferral = {
 } & (
   | { readonly kind: 'key' }
   | { readonly kind: 'reference' }
-  | { readonly kind: 'trigger'; readonly cause: RowEvent }
+  | { readonly kind: 'trigger'; readonly cause: RowEvent; readonly runsAs: Firing['runsAs'] }
   | { readonly kind: 'referrers'; readonly referenced: number; readonly cause: 'delete' | 'update' }
 );
 
@@ -79,7 +81,8 @@ export class DeferredConstraints {
     return this.#pending.length === 0;
   }
 
-  isDeferred({ oid = 0, timing }: TimedConstraint): boolean {
+  isDeferred({ oid = 0, timing, isAlwaysDeferred }: TimedConstraint): boolean {
+    if (isAlwaysDeferred === true) return true;
     if (timing === undefined) return false;
     const last = this.#settings.findLast(({ constraints }) => constraints?.has(oid) !== false);
     return last?.isDeferred ?? timing === 'deferred';
@@ -152,6 +155,7 @@ export class DeferredConstraints {
 function isSame(a: Deferral, b: Deferral): boolean {
   if (a.constraint.oid !== b.constraint.oid || a.constraint.timing !== b.constraint.timing)
     return false;
+  if (a.kind === 'trigger' && b.kind === 'trigger' && a.runsAs !== b.runsAs) return false;
   return a.kind === b.kind && a.table === b.table && causeOf(a) === causeOf(b);
 }
 

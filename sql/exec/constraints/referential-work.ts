@@ -52,6 +52,10 @@ export function isReferredTo(table: TableDescriptor): boolean {
   return referencedBy !== undefined || foreignKeys.some((key) => key.referencedTableId === id);
 }
 
+function isOnExtensionTable({ link }: ReferentialActionHandler): boolean {
+  return link.to.extensionOid !== undefined;
+}
+
 export class ReferentialWork {
   readonly ports: ReferentialPorts;
   readonly queue: EventQueue;
@@ -169,7 +173,11 @@ export class ReferentialWork {
 
   /** Fires the queued events. */
   finish(): Steps<void> {
-    return this.#run(this.ports.tables.deferred);
+    const { deferred, triggers } = this.ports.tables;
+    // Any role may reference `coord.leases`, so the triggers of those tables must not run as the user who deletes one.
+    return this.#actions.some(isOnExtensionTable)
+      ? triggers.asTableOwners(this.#run(deferred))
+      : this.#run(deferred);
   }
 
   *#run(deferred: DeferredConstraints | undefined): Steps<void> {
@@ -216,7 +224,8 @@ export class ReferentialWork {
       const trigger = table?.triggers?.find((each) => each.constraint?.oid === constraint.oid);
       if (table === undefined || trigger === undefined) return undefined;
       // WHEN was evaluated before the event was deferred.
-      return new AfterRowTrigger(this, table, { ...trigger, when: undefined }, deferral.cause);
+      const { cause, runsAs } = deferral;
+      return new AfterRowTrigger(this, table, { ...trigger, when: undefined }, cause, runsAs);
     }
     const link = yield* this.links.current(id, constraint.oid);
     if (link === undefined) return undefined;

@@ -86,6 +86,22 @@ function hidingGenerated({ columns }: TableDescriptor, row: Row): Row {
 }
 
 /**
+ * Returns undefined unless the trigger is a constraint trigger. That of an extension always waits for the commit,
+ * because it locks a row that all writers of its table need.
+ */
+export function deferralOf(
+  { id: table, extensionOid }: TableDescriptor,
+  { constraint }: TriggerDescriptor,
+  cause: RowEvent,
+  runsAs?: TableDescriptor,
+): Deferral | undefined {
+  if (constraint === undefined) return undefined;
+  if (extensionOid === undefined) return { kind: 'trigger', constraint, table, cause, runsAs };
+  const always = { ...constraint, isAlwaysDeferred: true };
+  return { kind: 'trigger', constraint: always, table, cause, runsAs: undefined };
+}
+
+/**
  * Fires one AFTER row trigger. An event holds the number of the `ChangeGroup`, then the old row if any, then the new
  * row if any.
  */
@@ -100,19 +116,21 @@ export class AfterRowTrigger implements EventHandler {
   readonly #table: TableDescriptor;
   readonly #trigger: TriggerDescriptor;
   readonly #cause: RowEvent;
+  readonly #runsAs: TableDescriptor | undefined;
 
+  /** `runsAs` is given for the events of a deferral that has it. */
   constructor(
     context: EventContext,
     table: TableDescriptor,
     trigger: TriggerDescriptor,
     cause: RowEvent,
+    runsAs?: TableDescriptor,
   ) {
-    const { constraint } = trigger;
+    const host = context.ports.tables.triggers;
     const isImmediate =
-      context.ports.tables.triggers.firesAsOwner && table.extensionOid === undefined;
-    this.deferral = isImmediate
-      ? undefined
-      : constraint && { kind: 'trigger', constraint, table: table.id, cause };
+      trigger.constraint === undefined || (host.firesAsOwner && table.extensionOid === undefined);
+    this.deferral = isImmediate ? undefined : deferralOf(table, trigger, cause, host.actingFor);
+    this.#runsAs = runsAs;
     this.selectsAtOnce = trigger.when !== undefined;
     this.#context = context;
     this.#table = table;
@@ -138,7 +156,9 @@ export class AfterRowTrigger implements EventHandler {
   }
 
   mustDefer(): Steps<boolean> {
-    this.#context.ports.tables.triggers.requireDeferralAllowed();
+    // An extension's trigger is SECURITY DEFINER, so the user at the commit does not matter to it.
+    if (this.#table.extensionOid === undefined)
+      this.#context.ports.tables.triggers.requireDeferralAllowed();
     return wait(true);
   }
 
@@ -162,6 +182,7 @@ export class AfterRowTrigger implements EventHandler {
       new: this.#cause === 'delete' ? undefined : event.slice(start, start + width),
       transition,
       isQueued: true,
+      runsAs: this.#runsAs,
     };
   }
 }

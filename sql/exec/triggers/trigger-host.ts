@@ -31,6 +31,8 @@ export interface Firing {
    * `settle`.
    */
   readonly isQueued?: boolean;
+  /** Set for a deferred event that was queued on behalf of this table's owner. The trigger fires as that owner. */
+  readonly runsAs?: TableDescriptor | undefined;
 }
 
 export interface TriggerHost {
@@ -38,6 +40,13 @@ export interface TriggerHost {
   readonly isReplica: boolean;
   /** Whether the running statement fires each trigger as the owner of its table. It then defers none of a user's. */
   readonly firesAsOwner: boolean;
+  /** The table whose owner's restricted operation is running, within `asTableOwners`. */
+  readonly actingFor: TableDescriptor | undefined;
+  /**
+   * Runs a statement on behalf of no user. Each of its triggers and referential actions is a security-restricted
+   * operation of its table's owner. Statements within those triggers behave as usual.
+   */
+  asTableOwners<T>(statement: Steps<T>): Steps<T>;
   /** The nesting depth of triggers. A referential action counts as one level. */
   depth: number;
   /**
@@ -50,7 +59,7 @@ export interface TriggerHost {
   asOwnerOf(table: TableDescriptor): Steps<() => void>;
   /**
    * Throws 42501 inside a security-restricted operation, because a deferred trigger would later run as a different
-   * user.
+   * user. That does not apply while `actingFor` is set, because the event then records its user.
    */
   requireDeferralAllowed(): void;
   /** Evaluates the trigger's WHEN condition. */

@@ -8,6 +8,7 @@ import type { Steps } from '../../../src/base/steps.ts';
 import { run } from '../../../src/base/steps.ts';
 import { rolesIn } from '../../catalog/roles/databases.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import type { Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -23,7 +24,9 @@ import { SessionState } from '../state/session-state.ts';
 import { commitBlock, rollBackAndWait } from '../statements/transaction-statements.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
-/** These override the defaults of the owner and the database. The formats are those that the publisher is told to use. */
+/**
+ * These override the defaults of the owner and the database. The formats are those that the publisher is told to use.
+ */
 const FIXED_SETTINGS = [
   ['session_replication_role', 'replica'],
   ['search_path', 'pg_catalog, pg_temp'],
@@ -44,48 +47,45 @@ export class WorkerSession {
   readonly #ctx: SessionState;
   readonly #session: QuorateSession;
   readonly #signal: AbortSignal;
+  readonly #subscription: SubscriptionRun['subscription'];
   /** The ids of the tables whose cached descriptors the worker has used. */
   readonly usedTables = new Set<number>();
 
-  private constructor(ctx: SessionState, signal: AbortSignal) {
+  private constructor(ctx: SessionState, { subscription, signal }: SubscriptionRun) {
+    this.#subscription = subscription;
     this.#ctx = ctx;
     this.#session = new QuorateSession(ctx);
     this.#signal = signal;
     cancellationOf(signal).onCancel(this.close);
   }
 
-  static async open(
-    shared: SharedState,
-    { subscription, signal }: SubscriptionRun,
-  ): Promise<WorkerSession> {
+  static async open(shared: SharedState, worker: SubscriptionRun): Promise<WorkerSession> {
+    const { subscription, signal } = worker;
     const roles = rolesIn(
       await knownRoles(shared.databases.stateOf(subscription.database)),
       subscription.database,
     );
     signal.throwIfAborted();
-    const owner = roleWithOid(roles, subscription.owner);
-    if (owner?.isSuperuser !== true) {
-      const message = `the owner of subscription "${subscription.name}" is not a superuser`;
-      const hint = 'Give the subscription to a superuser with ALTER SUBSCRIPTION ... OWNER TO.';
-      throw new SubscriptionStopped(
-        new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message, { hint }),
-      );
-    }
+    const owner = requireSuperuserOwner(roles, subscription);
     const state = shared.databases.stateOf(subscription.database);
     state.catalogCache.put(roles);
     const parameters = new Map<string, string>();
-    const ctx = new SessionState(state, {
-      user: owner.name,
-      database: '',
-      processId: 0,
-      onFatal: () => undefined,
-      parameters,
-    });
+    const ctx = new SessionState(
+      state,
+      {
+        user: owner.name,
+        database: '',
+        processId: 0,
+        onFatal: () => undefined,
+        parameters,
+      },
+      { roleOid: owner.oid },
+    );
     ctx.settings.setDefaults(
       parameters,
       new Map([...initialSettings(roles, owner.oid), ...FIXED_SETTINGS]),
     );
-    return new WorkerSession(ctx, signal);
+    return new WorkerSession(ctx, worker);
   }
 
   get ctx(): SessionContext {
@@ -96,6 +96,7 @@ export class WorkerSession {
   async once<T>(work: (block: TransactionBlock) => Steps<T>): Promise<T> {
     const ctx = this.#ctx;
     this.#signal.throwIfAborted();
+    requireSuperuserOwner(ctx.roles, this.#subscription);
     ctx.renewSignal();
     ctx.time.answered();
     ctx.time.received();
@@ -117,8 +118,8 @@ export class WorkerSession {
   }
 
   /**
-   * Like `once`, but repeats the transaction after a serialization conflict or an ambiguous commit. `work` must find out
-   * whether an earlier attempt has committed. Its second argument is the number of earlier attempts.
+   * Like `once`, but repeats the transaction after a serialization conflict or an ambiguous commit. `work` must find
+   * out whether an earlier attempt has committed. Its second argument is the number of earlier attempts.
    */
   async transaction<T>(work: (block: TransactionBlock, attempts: number) => Steps<T>): Promise<T> {
     for (let attempts = 0; ; attempts++) {
@@ -140,6 +141,17 @@ export class WorkerSession {
     cancellationOf(this.#signal).offCancel(this.close);
     this.#session.close();
   };
+}
+
+function requireSuperuserOwner(
+  roles: RolesDescriptor,
+  { name, owner }: SubscriptionRun['subscription'],
+): Role {
+  const role = roleWithOid(roles, owner);
+  if (role?.isSuperuser === true) return role;
+  const message = `the owner of subscription "${name}" is not a superuser`;
+  const hint = 'Give the subscription to a superuser with ALTER SUBSCRIPTION ... OWNER TO.';
+  throw new SubscriptionStopped(new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message, { hint }));
 }
 
 export function isRepeatable(error: unknown): boolean {

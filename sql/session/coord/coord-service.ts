@@ -28,7 +28,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import { SessionState } from '../state/session-state.ts';
 import { commitBlock } from '../statements/transaction-statements.ts';
 import { nameIn } from '../transaction/advisory-locks.ts';
-import { deleteLeases, runInternal } from './internal-statements.ts';
+import { deleteLeases, dropPrivileges, runInternal } from './internal-statements.ts';
 
 /** The roles are normally cached, and changes are announced. This check covers a start and a lost announcement. */
 const ROLES_CHECK_MS = 1000;
@@ -183,18 +183,13 @@ export class CoordService implements CoordServices {
     work: (ctx: SessionContext) => Steps<T>,
   ): Promise<T> {
     signal.throwIfAborted();
-    const ctx = SessionState.withoutClient(this.#ports.stateOf(databaseOid));
+    const ctx = SessionState.withoutClient(this.#ports.stateOf(databaseOid), { roleOid: NO_ROLE });
     const session = new QuorateSession(ctx);
     const close = (): void => session.close();
     cancellationOf(signal).onCancel(close);
     try {
-      const { catalog } = ctx.beginBlock(false, { txnMaxBytes: TXN_BYTES, skipsRowLocks });
-      await run(catalog.roles());
-      const settings = [
-        ['search_path', 'pg_catalog, pg_temp'],
-        ['lock_timeout', String(lockTimeoutMs)],
-      ] as const;
-      ctx.settings.enter(settings, settings, NO_ROLE);
+      ctx.beginBlock(false, { txnMaxBytes: TXN_BYTES, skipsRowLocks });
+      await run(dropPrivileges(ctx, lockTimeoutMs));
       const result = await run(work(ctx));
       await run(commitBlock(ctx));
       return result;

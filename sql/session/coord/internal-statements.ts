@@ -2,11 +2,12 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Variables } from '../../binder/variables.ts';
-import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, NO_ROLE } from '../../catalog/roles/roles-descriptor.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Datum, Row } from '../../types/datum.ts';
+import { sequenceNames } from '../catalog/table-lookup.ts';
 import { PlannedRunner } from '../run/planned-runner.ts';
 import type { SessionContext } from '../state/session-context.ts';
 
@@ -51,12 +52,19 @@ function* planAsSuperuser(ctx: SessionContext, text: string): Steps<Plan> {
   }
 }
 
+/** Prepares a session without a client for the extension's statements. Its current user then has no privileges. */
+export function* dropPrivileges(ctx: SessionContext, lockTimeoutMs: number): Steps<void> {
+  const block = ctx.ensureBlock();
+  // A trigger could replace a fresh block with SET TRANSACTION, and so discard its writes.
+  block.isFresh = false;
+  yield* block.catalog.roles();
+  const settings = [...SYSTEM_PATH, ['lock_timeout', String(lockTimeoutMs)] as const];
+  ctx.settings.enter(settings, settings, NO_ROLE);
+}
+
 /** Deletes leases with everything that refers to them. Each trigger runs as the owner of its table. */
 export function* deleteLeases(ctx: SessionContext, ids: readonly bigint[]): Steps<void> {
-  const { changes } = ctx.ensureBlock();
-  const before = new Map(changes.byTable);
+  ctx.sequences.begin(sequenceNames(ctx));
   yield* ctx.triggers.asTableOwners(runInternal(ctx, DELETE_LEASES, [listArray(ids)]));
-  // The calling statement may be about to change one of the deleted rows.
-  for (const [tableId, rows] of changes.byTable)
-    if (rows !== before.get(tableId)) ctx.triggers.noteWritten(tableId);
+  if (ctx.sequences.isInUse) yield* ctx.sequences.end();
 }

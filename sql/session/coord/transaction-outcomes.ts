@@ -1,6 +1,7 @@
 /**
  * `coord.name_transaction()` and `coord.transaction_outcome()`. Ids belong to the role that the client acts as, so a
- * name that a SECURITY DEFINER function gives is the one that its caller asks about.
+ * name that a SECURITY DEFINER function gives is the one that its caller asks about. In a security-restricted
+ * operation, such as a trigger that the end of a lease fires, they belong to the owner.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
@@ -42,6 +43,7 @@ export const NAME_TRANSACTION_FUNCTION: CoordFunction = {
   *run(ctx, [given]) {
     const { owner, id } = outcomeIdOf(ctx, given);
     const block = writableBlock(ctx, 'name_transaction');
+    ctx.settings.mustBeUnrestricted('name the transaction');
     const { table } = yield* coordTable(block.catalog, 'outcomes');
     // The name stays even if the check below fails. Otherwise a handler for that error could commit the work again.
     const name = (block.name ??= { owner, id, tableId: table.id, ts: ctx.shared.kv.now() });

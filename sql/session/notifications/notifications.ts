@@ -94,6 +94,15 @@ export class Notifications implements Listener, NotificationHooks {
     this.#pendingKeys.add(same);
   }
 
+  /** Sends the pending notifications of a nested session with this session's transaction. */
+  adopt(nested: Notifications): void {
+    for (const action of nested.#takeActions(0)) {
+      if (action.kind !== 'notify') continue;
+      const { channel, payload } = action.notification;
+      this.notify(channel.slice(this.#prefix.length), payload);
+    }
+  }
+
   usage(): number {
     const known = this.#usage;
     this.#usage = undefined;

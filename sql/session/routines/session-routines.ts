@@ -58,9 +58,4 @@ export interface SessionTriggers extends TriggerHost {
   noteWritten(tableId: number): void;
   /** Records that a statement in a routine may have changed the schema. */
   noteSchemaChange(): void;
-  /**
-   * Runs a statement on behalf of no user. Each of its triggers and referential actions is a security-restricted
-   * operation of its table's owner. Statements within those triggers behave as usual.
-   */
-  asTableOwners<T>(statement: Steps<T>): Steps<T>;
 }

@@ -20,7 +20,9 @@ import {
 import type { SessionTriggers } from './session-routines.ts';
 
 const CONDITIONS = new TriggerConditions();
+/** The settings of each table's restricted operation, and the table of each such list. */
 const OWNER_SETTINGS = new WeakMap<TableDescriptor, readonly (readonly [string, string])[]>();
+const TABLES = new WeakMap<object, TableDescriptor>();
 
 export class TriggerRunner implements SessionTriggers {
   depth = 0;
@@ -43,6 +45,11 @@ export class TriggerRunner implements SessionTriggers {
 
   get firesAsOwner(): boolean {
     return this.#ownersDepth !== undefined && this.#ownersDepth === this.#ctx.routines.depth;
+  }
+
+  get actingFor(): TableDescriptor | undefined {
+    const { restrictedFor } = this.#ctx.settings;
+    return restrictedFor && TABLES.get(restrictedFor);
   }
 
   *asTableOwners<T>(statement: Steps<T>): Steps<T> {
@@ -69,19 +76,20 @@ export class TriggerRunner implements SessionTriggers {
     return (this.#written.get(must(this.#ctx.block))?.get(tableId) ?? 0) > sinceCount;
   }
 
-  *asOwnerOf(table: TableDescriptor): Steps<() => void> {
+  *asOwnerOf(table: TableDescriptor, isRestricted = this.firesAsOwner): Steps<() => void> {
     // Load the roles first, because the session may not have the owner cached yet.
     yield* must(this.#ctx.block).catalog.roles();
     const { settings } = this.#ctx;
-    if (!this.firesAsOwner) return settings.enter(table, [], ownerOf(table));
+    if (!isRestricted) return settings.enter(table, [], ownerOf(table));
     const path = `pg_catalog, ${quoteIdentifier(table.schema)}, pg_temp`;
     const values = OWNER_SETTINGS.get(table) ?? [['search_path', path]];
     OWNER_SETTINGS.set(table, values);
+    TABLES.set(values, table);
     return settings.enterRestricted(values, ownerOf(table), values);
   }
 
   *#asOwner<T>(table: TableDescriptor, steps: Steps<T>): Steps<T> {
-    const leave = yield* this.asOwnerOf(table);
+    const leave = yield* this.asOwnerOf(table, true);
     try {
       const result = yield* steps;
       // Writing a buffered row can call functions.
@@ -93,7 +101,8 @@ export class TriggerRunner implements SessionTriggers {
   }
 
   requireDeferralAllowed(): void {
-    this.#ctx.settings.mustBeUnrestricted('fire deferred trigger');
+    if (this.actingFor === undefined)
+      this.#ctx.settings.mustBeUnrestricted('fire deferred trigger');
   }
 
   settle(): Steps<void> {
@@ -107,6 +116,7 @@ export class TriggerRunner implements SessionTriggers {
 
   fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
     const steps = this.#fire(trigger, firing, reads);
+    if (firing.runsAs !== undefined) return this.#asOwner(firing.runsAs, steps);
     return this.firesAsOwner ? this.#asOwner(firing.table, steps) : steps;
   }
 

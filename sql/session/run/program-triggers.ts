@@ -53,7 +53,7 @@ const resolvers = new WeakMap<SharedState, LruCache<string, SessionContext>>();
 
 /** Returns a session context without a client that resolves names with this search path. */
 export function contextWithPath(shared: SharedState, path: readonly string[]): SessionContext {
-  const ctx = SessionState.withoutClient(shared);
+  const ctx = SessionState.withoutClient(shared, { roleOid: undefined });
   const quoted = path.map((name) => `"${name.replaceAll('"', '""')}"`);
   ctx.settings.setDefaults(new Map([['search_path', quoted.join(', ')]]));
   return ctx;

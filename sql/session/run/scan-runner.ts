@@ -34,7 +34,7 @@ export function scanRunner(shared: Pick<SharedState, 'databases'>): ScanRunner {
       const state =
         databases.cachedStateWith(tableId) ?? (await databases.findStateWith(tableId, signal));
       if (state === undefined || signal.aborted) return undefined;
-      const ctx = SessionState.withoutClient(state);
+      const ctx = SessionState.withoutClient(state, { roleOid: undefined });
       signal.addEventListener('abort', () => ctx.abort(signal.reason), { once: true });
       return await run(answerOf(ctx, decoded, rows));
     } catch (error) {

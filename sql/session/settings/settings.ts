@@ -9,7 +9,7 @@ import type { TextEncoding } from '../../types/text/encoding.ts';
 import { UTF8, textEncoding } from '../../types/text/encoding.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { denied } from '../../catalog/roles/denials.ts';
-import { READ_ALL_SETTINGS } from '../../catalog/roles/roles-descriptor.ts';
+import { NO_ROLE, READ_ALL_SETTINGS } from '../../catalog/roles/roles-descriptor.ts';
 import type { DistributionMode } from '../../plan/execution.ts';
 import { ALL_SETTINGS, REPORTED_SETTINGS, settingDefinition } from './setting-definitions.ts';
 import { durationMs, sizeBytes } from './setting-kinds.ts';
@@ -69,9 +69,12 @@ export interface SessionConfig {
   /** The search path without the temporary schema, unless `search_path` names that schema explicitly. */
   readonly namedPath: readonly string[];
   readonly user: CurrentUser;
-  /** The role that the client acts as. A SECURITY DEFINER function does not change it. */
+  /**
+   * The role that the client acts as. A SECURITY DEFINER function does not change it. In a security-restricted
+   * operation it is the owner, because the client has not chosen to run that code.
+   */
   readonly clientUser: CurrentUser;
-  /** The session user, which SET ROLE does not change. */
+  /** The session user, which SET ROLE does not change. In a session without a role, it is `clientUser`. */
   readonly sessionUser: CurrentUser;
   readonly minMessageLevel: string;
   readonly isDefaultReadOnly: boolean;
@@ -113,8 +116,8 @@ export class Settings {
   #lastCustom: CustomName | undefined;
   /** OID of the role that the running routine acts as, for SECURITY DEFINER. */
   #definer: number | undefined;
-  /** True inside a security-restricted operation. See `enterRestricted`. */
-  #isRestricted = false;
+  /** The innermost security-restricted operation. See `enterRestricted`. */
+  #restriction: { readonly object: object; readonly owner: number } | undefined;
   /** Caches, per routine, the settings of its last call and the caller's configuration that they were derived from. */
   readonly #entered = new WeakMap<
     object,
@@ -126,7 +129,7 @@ export class Settings {
   constructor(
     login: string,
     ofServer: Values = new Map(),
-    user = new SessionUser(login),
+    user = new SessionUser(login, undefined),
     memory = new SessionMemory(),
   ) {
     this.#memory = memory;
@@ -247,8 +250,11 @@ export class Settings {
     routine: object,
     values: readonly (readonly [name: string, value: string])[],
     definer: number | undefined,
+    restriction = this.#restriction,
   ): () => void {
     const outer = this.currentContext;
+    const outerRestriction = this.#restriction;
+    this.#restriction = restriction;
     this.#definer = definer ?? this.#definer;
     let inner = this.#entered.get(routine);
     if (inner?.outer !== outer.config) {
@@ -262,6 +268,7 @@ export class Settings {
         const user = definer === undefined ? outer.config.user : this.#user.withOid('', definer);
         for (const [name] of values) this.#requireSetPrivilege(name, user);
       } catch (error) {
+        this.#restriction = outerRestriction;
         this.#definer = outer.definer;
         this.#current = outer.current;
         throw error;
@@ -274,6 +281,7 @@ export class Settings {
     this.#config = config;
     return () => {
       const isSame = this.#current === current && this.#config === config;
+      this.#restriction = outerRestriction;
       this.#definer = outer.definer;
       this.#config = isSame ? outer.config : undefined;
       const asBefore = (all: Values, [name]: readonly [string, string]): Values => {
@@ -312,18 +320,22 @@ export class Settings {
     owner: number,
     values: readonly (readonly [name: string, value: string])[] = [],
   ): () => void {
-    const [mark, wasRestricted] = [this.mark(), this.#isRestricted];
-    const leave = this.enter(object, values, owner);
-    this.#isRestricted = true;
+    const mark = this.mark();
+    const leave = this.enter(object, values, owner, { object, owner });
     return () => {
-      this.#isRestricted = wasRestricted;
       leave();
       this.rollbackTo(mark);
     };
   }
 
+  /** The `object` of the innermost security-restricted operation. */
+  get restrictedFor(): object | undefined {
+    return this.#restriction?.object;
+  }
+
   mustBeUnrestricted(what: string): void {
-    if (this.#isRestricted) throw denied(`cannot ${what} within security-restricted operation`);
+    if (this.#restriction !== undefined)
+      throw denied(`cannot ${what} within security-restricted operation`);
   }
 
   /** Discards the resolved configuration after roles or privileges have changed. */
@@ -455,7 +467,9 @@ export class Settings {
 
   #resolve(): SessionConfig {
     const authorization = this.show('session_authorization');
-    const clientUser = this.#user.current(authorization, this.show('role'));
+    const owner = this.#restriction && this.#user.withOid('', this.#restriction.owner);
+    const clientUser = owner ?? this.#user.current(authorization, this.show('role'));
+    const login = this.#user.session(authorization);
     const user = this.#definer === undefined ? clientUser : this.#user.withOid('', this.#definer);
     const path = parseSearchPath(this.show('search_path'), user.name);
     const namedPath = this.#user.usable(user, path);
@@ -465,7 +479,7 @@ export class Settings {
     return {
       user,
       clientUser,
-      sessionUser: this.#user.session(authorization),
+      sessionUser: login.oid === NO_ROLE ? clientUser : login,
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
       transactionTimeoutMs: durationMs(this.show('transaction_timeout')),
       lockTimeoutMs: durationMs(this.show('lock_timeout')),

@@ -64,6 +64,16 @@ export interface NewBlock {
   /** The transaction block that the new one replaces. No query may have run in it yet. */
   readonly insteadOf?: TransactionBlock;
   readonly skipsRowLocks?: boolean;
+  /** For a nested session, the block whose transaction the new one shares. The new block must not commit. */
+  readonly within?: TransactionBlock;
+}
+
+/** A session without a client or a role, which runs untrusted code for a statement of another session. */
+export interface NestedSession {
+  readonly ctx: SessionContext;
+  abort(reason: unknown): void;
+  /** Ends the session, but not the transaction that it shares. */
+  close(): void;
 }
 
 export interface SessionContext {
@@ -115,6 +125,7 @@ export interface SessionContext {
   presentBlock(): TransactionBlock | undefined;
   /** Runs `steps` with `block` in place of the current transaction block. */
   inBlock<T>(block: TransactionBlock, steps: Steps<T>): Steps<T>;
+  openNested(): NestedSession;
 
   // -- the running statement ----------------------------------------------------------------------------------
 
@@ -218,6 +229,7 @@ type Stateless =
   | 'leaveBlock'
   | 'presentBlock'
   | 'inBlock'
+  | 'openNested'
   | 'inputEnd'
   | 'closing'
   | 'notice'

@@ -11,7 +11,7 @@ import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
+import { INITIAL_ROLES, NO_ROLE, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import { AdvisoryLocks } from '../transaction/advisory-locks.ts';
 import { StatementRecorder } from '../conflicts/statement-recorder.ts';
@@ -53,7 +53,12 @@ import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { IndexProgress } from '../activity/known-session.ts';
 import type { Meter } from '../../../src/base/kv/meter.ts';
-import type { NewBlock, SessionContext, WithoutRerunRule } from './session-context.ts';
+import type {
+  NestedSession,
+  NewBlock,
+  SessionContext,
+  WithoutRerunRule,
+} from './session-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../src/base/steps.ts';
@@ -66,6 +71,14 @@ import { SessionRandom } from './session-random.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
+
+export interface SessionOrigin {
+  /** The role that was admitted. Undefined if the login name has no role, and acts as the bootstrap superuser. */
+  readonly roleOid: number | undefined;
+  readonly serverSettings?: ReadonlyMap<string, string> | undefined;
+  /** For a nested session, the effects of the session whose statement it works for. */
+  readonly effects?: Effects;
+}
 
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
@@ -84,7 +97,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   block: TransactionBlock | undefined;
   readonly triggers: SessionTriggers = new TriggerRunner(this);
   readonly recorder: StatementRecorder = new StatementRecorder(this);
-  readonly effects = new Effects(this.recorder);
+  readonly effects: Effects;
   readonly tracker: StatementTracker = new StatementTracker(this);
   readonly kvOfPlans: Execution['kv'] = {
     clusterVersion: () => this.shared.kv.clusterVersion(),
@@ -108,7 +121,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly offloader: SessionOffloader | undefined;
   scratch: ScratchFiles | undefined;
 
-  // `QuorateSession` writes these fields: the first two when it is created, and the others for each message.
+  // `QuorateSession` writes these fields: the first four when it is created, and the others for each message.
+  startSession: ((ctx: SessionState) => { close(): void }) | undefined;
   runner: SessionRoutines | undefined;
   replayer: BlockReplayer | undefined;
   onTransactionEnd: (() => void) | undefined;
@@ -132,12 +146,13 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   constructor(
     shared: SharedState,
     options: SessionOptions,
-    serverSettings?: ReadonlyMap<string, string>,
+    { roleOid, serverSettings, effects }: SessionOrigin,
   ) {
+    this.effects = effects ?? new Effects(this.recorder);
     this.shared = shared;
     this.options = options;
     this.#roles = rolesIn(INITIAL_ROLES, shared.catalogCache.database);
-    const user = new SessionUser(options.user, () => this.roles);
+    const user = new SessionUser(options.user, roleOid, () => this.roles);
     this.keptMemory = new SessionMemory(shared.memory, () => borrowerOf(this.settings.config));
     this.prepared = new SessionStatements(this.keptMemory);
     this.portals = new SessionPortals(this.keptMemory);
@@ -179,14 +194,31 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     return (this.#ownSequences ??= sequences.keptIn(this.temporary.sequenceStates));
   }
 
-  static withoutClient(shared: SharedState): SessionState {
-    return new SessionState(shared, {
+  static withoutClient(shared: SharedState, origin: SessionOrigin): SessionState {
+    const options = {
       user: '',
       database: '',
       processId: 0,
       onFatal: () => undefined,
-      parameters: new Map(),
+      parameters: new Map<string, string>(),
+    };
+    return new SessionState(shared, options, origin);
+  }
+
+  openNested(): NestedSession {
+    const ctx = SessionState.withoutClient(this.shared, {
+      roleOid: NO_ROLE,
+      effects: this.effects,
     });
+    const session = must(this.startSession)(ctx);
+    const close = (): void => {
+      // Closing the session would otherwise roll back the shared transaction.
+      ctx.block?.releaseMemory();
+      ctx.block = undefined;
+      ctx.advisory.releaseSince(0);
+      session.close();
+    };
+    return { ctx, abort: (reason) => ctx.abort(reason), close };
   }
 
   get sink(): ResultSink | undefined {
@@ -279,6 +311,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       isQuery = false,
       asOf,
       insteadOf,
+      within,
       skipsRowLocks,
       isReadOnly: isAskedReadOnly,
       txnMaxBytes = this.settings.config.txnMaxBytes,
@@ -291,22 +324,26 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const { group } = this.advisory;
     const { signal } = this;
     const mayBackdate = this.#mayBackdate;
-    const txn = kv.begin({
-      txnMaxBytes,
-      signal,
-      hasLostLately,
-      group,
-      asOf,
-      skipsRowLocks,
-      mayBackdate,
-    });
+    const txn =
+      within?.txn ??
+      kv.begin({
+        txnMaxBytes,
+        signal,
+        hasLostLately,
+        group,
+        asOf,
+        skipsRowLocks,
+        mayBackdate,
+      });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
+    if (within !== undefined) catalog.continueFrom(within.catalog);
     const block = new TransactionBlock(
       {
         txn,
         catalog,
         start: insteadOf?.drawOrder.draws.start ?? this.time.transaction,
+        within,
         advisory: this.advisory,
         portals: this.portals,
         notifications: this.notifications,

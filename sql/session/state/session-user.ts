@@ -38,10 +38,14 @@ export class SessionUser {
   /** Returns the roles as the session currently sees them. */
   readonly #roles: () => RolesDescriptor;
 
-  constructor(login: string, roles: () => RolesDescriptor = () => INITIAL_ROLES) {
+  constructor(
+    login: string,
+    loginOid: number | undefined,
+    roles: () => RolesDescriptor = () => INITIAL_ROLES,
+  ) {
     this.#login = login;
     this.#roles = roles;
-    this.#loginOid = roleNamed(roles(), login)?.oid;
+    this.#loginOid = loginOid;
   }
 
   /** Returns the current user for the given values of `session_authorization` and `role`. */

@@ -72,7 +72,7 @@ export class TransactionBlock {
   txn: SessionTxn;
   readonly catalog: TxnCatalog;
   /** Changed rows per table, including changes that were rolled back to a savepoint. */
-  changes = new ChangeCounts();
+  changes: ChangeCounts;
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** Undefined until the block calls `coord.fence`. */
@@ -118,6 +118,7 @@ export class TransactionBlock {
       readonly txn: SessionTxn;
       readonly catalog: TxnCatalog;
       readonly start: Moment;
+      readonly within: TransactionBlock | undefined;
       readonly advisory: AdvisoryLocks;
       readonly portals: SessionPortals;
       readonly notifications: Notifications;
@@ -130,7 +131,8 @@ export class TransactionBlock {
     this.txn = this.#clusterTxn = parts.txn;
     this.catalog = parts.catalog;
     this.startMs = parts.start.ms;
-    this.drawOrder = new DrawOrder(parts.start);
+    this.drawOrder = parts.within?.drawOrder ?? new DrawOrder(parts.start);
+    this.changes = parts.within?.changes ?? new ChangeCounts();
     this.#advisory = parts.advisory;
     this.#portals = parts.portals;
     this.#portalsAtBegin = parts.portals.count;

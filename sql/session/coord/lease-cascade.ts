@@ -1,0 +1,90 @@
+/**
+ * Deletes the ephemeral rows of a lease within the transaction that revokes it.
+ *
+ * Any role may reference `coord.leases`, so the deletion can run code that the caller has no reason to trust. It runs
+ * in a nested session, which shares the caller's transaction but not its user, query, settings, cursors, temporary
+ * tables or fencing tokens. If the deletion fails or is slow, it is undone and the caller's transaction continues.
+ */
+import { cancellationOf } from '../../../src/base/cancellation.ts';
+import { isAbort, KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../src/base/steps.ts';
+import { notSupported, queryCanceled, SqlError } from '../../errors/sql-error.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { checkDeferred } from '../statements/deferred-checks.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { deleteLeases, dropPrivileges } from './internal-statements.ts';
+
+/** The time limit of the deletion. It also gets at most half of the caller's `statement_timeout`. */
+const CASCADE_MS = 5000;
+
+export interface CascadeResult {
+  readonly isDeleted: boolean;
+  /** True if a trigger has written `coord.kv`. The caller's commit must then write the revision row. */
+  readonly hasWrittenKeys: boolean;
+}
+
+const NOT_DELETED: CascadeResult = { isDeleted: false, hasWrittenKeys: false };
+
+export function* tryCascade(ctx: SessionContext, id: bigint): Steps<CascadeResult> {
+  const outer = ctx.ensureBlock();
+  const { txn, catalog } = outer;
+  const { coord, env } = ctx.shared;
+  const leases = coord.leasesOf(catalog.database);
+  if (!leases.mayCascadeAgain(id)) return NOT_DELETED;
+  const startMs = env.clock.monotonicMs();
+  const { statementTimeoutMs, lockTimeoutMs } = ctx.settings.config;
+  const [mark, notificationCount] = [txn.mark(), ctx.notifications.count];
+  const changedBefore = new Map(outer.changes.byTable);
+  const nested = ctx.openNested();
+  const inner = nested.ctx.beginBlock(false, { within: outer });
+  const limitMs = Math.min(CASCADE_MS, statementTimeoutMs / 2 || Infinity);
+  const timer = env.scheduler.after(limitMs, () =>
+    nested.abort(queryCanceled('the deletion took too long')),
+  );
+  const cancel = (): void => nested.abort(ctx.signal.reason);
+  cancellationOf(ctx.signal).onCancel(cancel);
+  txn.listenTo(nested.ctx.signal);
+  try {
+    ctx.signal.throwIfAborted();
+    yield* cascade(nested.ctx, inner, id, lockTimeoutMs);
+    ctx.notifications.adopt(nested.ctx.notifications);
+    // The calling statement may be about to change one of the deleted rows.
+    for (const [tableId, rows] of outer.changes.byTable)
+      if (rows !== changedBefore.get(tableId)) ctx.triggers.noteWritten(tableId);
+    return { isDeleted: true, hasWrittenKeys: inner.hasUnchecked };
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    if (isAbort(error) || !(error instanceof SqlError || error instanceof KvError)) throw error;
+    txn.rollbackTo(mark);
+    // The caller learns only that the deletion was put off, which does not depend on any data being current.
+    txn.forgetReads(mark);
+    ctx.notifications.undoSince(notificationCount);
+    return NOT_DELETED;
+  } finally {
+    timer.cancel();
+    leases.noteCascade(id, env.clock.monotonicMs() - startMs);
+    cancellationOf(ctx.signal).offCancel(cancel);
+    txn.listenTo(ctx.signal);
+    // A statement of the deletion may have advanced the snapshot.
+    if (inner.catalog.isAtSnapshot) catalog.refresh();
+    else catalog.useNewest();
+    nested.close();
+  }
+}
+
+function* cascade(
+  ctx: SessionContext,
+  block: TransactionBlock,
+  id: bigint,
+  lockTimeoutMs: number,
+): Steps<void> {
+  const { catalog } = block;
+  const { writes } = catalog.mark();
+  yield* dropPrivileges(ctx, lockTimeoutMs);
+  yield* deleteLeases(ctx, [id]);
+  block.deferred.set(undefined, false);
+  yield* checkDeferred(ctx, block, false);
+  // The caller's running statement and its cursors would not notice the change.
+  if (catalog.mark().writes !== writes || catalog.roleDependencies.hasPendingEdits)
+    throw notSupported('cannot change the schema while a lease is revoked');
+}
