@@ -9,6 +9,7 @@ import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import type { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
 import type { Subscription } from '../../../src/base/kv/shared-feed/subscription.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -29,6 +30,8 @@ export interface LockCall extends Omit<LockRequest, 'callId'> {
   readonly signal: AbortSignal;
   /** Called when the wait begins. The returned signal ends the wait. Without this function, the call does not wait. */
   readonly beginWait?: (() => AbortSignal) | undefined;
+  /** Called after each wait. It fails if the caller may no longer take the lock, and else returns its privileges. */
+  readonly recheck: () => MaybePromise<LockRequest['role']>;
   /** Makes the call one round of a long poll. Its request stays in the queue, however the call ends. */
   readonly timeoutMs?: number | undefined;
 }
@@ -54,7 +57,7 @@ export class DatabaseLocks {
     const { name, lease, value, role, checked, signal, beginWait, timeoutMs } = call;
     const { env, database } = this.#ports;
     const callId = timeoutMs === undefined ? database.kv.uniqueInt() : null;
-    const request = { name, lease, value, role, callId };
+    let request = { name, lease, value, role, callId };
     const timedOut = new AbortController();
     let timer: Timer | undefined;
     // The caller's signal does not cancel a transaction, so that the withdrawal cannot overtake its commit.
@@ -71,7 +74,10 @@ export class DatabaseLocks {
       }
       while (decision.outcome === 'queued') {
         const token = await this.#waitForChange(request, decision, waitSignal);
-        if (token !== undefined) return token;
+        const roleNow = await call.recheck();
+        if (token !== undefined && roleNow === request.role) return token;
+        // The transaction checks that the role may still use the lease.
+        request = { ...request, role: roleNow };
         decision = await untilAborted((deciding = this.#decide(request, 'resume')), waitSignal);
       }
       if (decision.outcome === 'not queued') throw removedFromQueue(request);

@@ -111,25 +111,33 @@ export interface UnlockRequest {
   readonly checkPolicies: (row: Row) => Steps<void>;
 }
 
-/** Returns whether it released the lock or removed a waiter. */
-export function* unlock(
+/** Returns the holder or the waiter that the request names. */
+export function* claimToRelease(
   txn: KvTxn,
-  tables: LeaseTables,
-  { name, token, lease, role, checkPolicies }: UnlockRequest,
-): Steps<boolean> {
-  const { locks, queue } = tables;
+  { locks, queue }: LeaseTables,
+  { name, token, lease }: UnlockRequest,
+): Steps<{ readonly claim: Claim; readonly isHolder: boolean } | undefined> {
   const holder = yield* lease === null
     ? firstClaim(txn, locks, name)
     : claimOf(txn, locks, name, lease);
   const claim = holder ?? (lease === null ? undefined : yield* claimOf(txn, queue, name, lease));
-  if (claim === undefined || (token !== null && token !== holder?.number)) return false;
+  if (claim === undefined || (token !== null && token !== holder?.number)) return undefined;
+  return { claim, isHolder: holder !== undefined };
+}
+
+/** Returns whether it released the lock or removed a waiter. */
+export function* unlock(txn: KvTxn, tables: LeaseTables, request: UnlockRequest): Steps<boolean> {
+  const { role, checkPolicies } = request;
+  const found = yield* claimToRelease(txn, tables, request);
+  if (found === undefined) return false;
+  const { claim, isHolder } = found;
   if (!role.isSuperuser) {
     const owning = yield* liveLease(txn, tables.leases, claim.lease);
     if (owning === undefined) return false;
     if (!mayUse(role, owning)) throw leaseDenied(claim.lease);
   }
-  if (holder !== undefined) yield* checkPolicies(rowOf(holder));
-  yield* holder === undefined ? deleteRow(txn, queue, rowOf(claim)) : release(txn, tables, holder);
+  if (isHolder) yield* checkPolicies(rowOf(claim));
+  yield* isHolder ? release(txn, tables, claim) : deleteRow(txn, tables.queue, rowOf(claim));
   return true;
 }
 

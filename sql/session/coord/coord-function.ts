@@ -1,9 +1,11 @@
 /**
  * A function of the `coord` extension. It is an ordinary routine in the catalog, so named arguments, defaults and the
- * EXECUTE privilege work as for any other. Its language is `internal`, and its body is the symbol of the implementation.
+ * EXECUTE privilege work as for any other. Its language is `internal`, and its body is the symbol of the
+ * implementation.
  */
 import type { Steps } from '../../../src/base/steps.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -31,6 +33,7 @@ export interface CoordFunction {
 }
 
 export interface CallSite {
+  readonly routine: RoutineDescriptor;
   /** The types of the parameters. A parameter that is declared `"any"` has the type of its argument. */
   readonly types: readonly SqlType[];
   /** Set if the call is part of a query with AS OF SYSTEM TIME. */

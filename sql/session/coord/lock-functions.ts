@@ -1,20 +1,29 @@
 /** `coord.lock`, `coord.try_lock` and `coord.unlock`. */
 import { cancellationOf } from '../../../src/base/cancellation.ts';
+import type { TableFence } from '../../../src/base/kv/kv-client.ts';
 import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import { run, wait, type Steps } from '../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
 import { msOf } from '../../coord/leases/lease-rows.ts';
-import { leaseTablesIn } from '../../coord/leases/lease-tables.ts';
-import { unlock } from '../../coord/locks/lock-queue.ts';
+import {
+  inOwnTransaction,
+  leaseTablesIn,
+  type LeaseTables,
+} from '../../coord/leases/lease-tables.ts';
+import { claimToRelease, unlock, type UnlockRequest } from '../../coord/locks/lock-queue.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Interval, Row } from '../../types/datum.ts';
+import { tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import type { SessionTimer } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import type { CoordFunction } from './coord-function.ts';
+import { roleAfterWait } from './after-wait.ts';
+import type { CallSite, CoordFunction } from './coord-function.ts';
 import { currentRole, required } from './lease-functions.ts';
 import { nameArgument } from '../../coord/name-argument.ts';
 import { requireRowAllowed, writableBlock } from './row-access.ts';
@@ -28,13 +37,13 @@ export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
     symbol: 'lock',
     declaration: `lock(${PARAMETERS}, timeout interval DEFAULT NULL) RETURNS bigint`,
     hasLastingEffects: true,
-    run: (ctx, args) => acquire(ctx, args, 'lock'),
+    run: (ctx, args, site) => acquire(ctx, args, site, 'lock'),
   },
   {
     symbol: 'try_lock',
     declaration: `try_lock(${PARAMETERS}) RETURNS bigint`,
     hasLastingEffects: true,
-    run: (ctx, args) => acquire(ctx, args, 'try_lock'),
+    run: (ctx, args, site) => acquire(ctx, args, site, 'try_lock'),
   },
   {
     symbol: 'unlock',
@@ -42,9 +51,9 @@ export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
       'unlock(name text, token bigint DEFAULT NULL, lease bigint DEFAULT NULL) RETURNS boolean',
     *run(ctx, [given, token = null, lease = null]) {
       const name = nameArgument(given, 'lock name', LOCK_NAME_BYTES_MAX);
-      const { txn, catalog } = writableBlock(ctx, 'unlock');
+      const { catalog } = writableBlock(ctx, 'unlock');
       const tables = yield* leaseTablesIn(catalog);
-      return yield* unlock(txn, tables, {
+      return yield* unlockInBlock(ctx, tables, {
         name,
         token: token as bigint | null,
         lease: lease as bigint | null,
@@ -59,6 +68,7 @@ export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
 function* acquire(
   ctx: SessionContext,
   args: readonly Datum[],
+  site: CallSite,
   fn: 'lock' | 'try_lock',
 ): Steps<Datum> {
   const name = nameArgument(args[0], 'lock name', LOCK_NAME_BYTES_MAX);
@@ -68,18 +78,64 @@ function* acquire(
   const block = writableBlock(ctx, fn);
   if (fn === 'lock') requireUnused(block);
   const role = yield* currentRole(ctx);
-  const { table, fence } = yield* coordTable(block.catalog, 'locks');
-  if (table.rowSecurity?.isEnabled === true)
-    yield* ctx.inBlock(block, checkPolicies(ctx, table, [name, 0n, lease, value, null]));
+  const row = [name, 0n, lease, value, null];
+  const fence = yield* requireLockAllowed(ctx, row);
+  const recheck = (): MaybePromise<RolePrivileges> => run(recheckLock(ctx, site, role, row));
   const locks = ctx.shared.coord.locksOf(block.catalog.database);
   const limit = new WaitLimit(ctx);
   const beginWait = fn === 'lock' ? () => limit.begin() : undefined;
   try {
     const call = { name, lease, value, role, checked: fence, signal: ctx.signal, beginWait };
-    return (yield* wait(locks.acquire({ ...call, timeoutMs }))) ?? null;
+    return (yield* wait(locks.acquire({ ...call, recheck, timeoutMs }))) ?? null;
   } finally {
     limit.end();
   }
+}
+
+/** Applies the policies of `coord.locks` to a new row, and returns the version of the table that has them. */
+function* requireLockAllowed(ctx: SessionContext, row: Row): Steps<TableFence> {
+  const block = ctx.ensureBlock();
+  const { table, fence } = yield* coordTable(block.catalog, 'locks');
+  if (table.rowSecurity?.isEnabled === true)
+    yield* ctx.inBlock(block, checkPolicies(ctx, table, row));
+  return fence;
+}
+
+function* recheckLock(
+  ctx: SessionContext,
+  site: CallSite,
+  before: RolePrivileges,
+  row: Row,
+): Steps<RolePrivileges> {
+  yield* requireLockAllowed(ctx, row);
+  return yield* roleAfterWait(ctx, site, before);
+}
+
+/**
+ * Releases a lock in the session's transaction. The lock may have been granted after the snapshot, as by
+ * `coord.try_lock` in the same transaction. The snapshot then advances, or the transaction aborts.
+ */
+function* unlockInBlock(
+  ctx: SessionContext,
+  tables: LeaseTables,
+  request: UnlockRequest,
+): Steps<boolean> {
+  const block = ctx.ensureBlock();
+  const { txn, catalog } = block;
+  const { readCount, snapshotTs } = txn;
+  if (yield* unlock(txn, tables, request)) return true;
+  // A snapshot that this call has taken is recent enough, and no other transaction sees a new installation.
+  if (snapshotTs === undefined || (yield* catalog.newestById(tables.locks.table.id)) === undefined)
+    return false;
+  const database = ctx.shared.coord.database(catalog.database);
+  const claimNow = inOwnTransaction(database, ctx.signal, (own, newest) =>
+    claimToRelease(own, newest, request),
+  );
+  if ((yield* wait(claimNow)) === undefined) return false;
+  txn.forgetReads({ readCount });
+  const conflict = yield* tryNewerSnapshot(block);
+  if (conflict !== undefined) throw conflict;
+  return yield* unlock(txn, tables, request);
 }
 
 /** A snapshot from before the grant would show neither the lock nor the writes of its previous holder. */

@@ -178,8 +178,9 @@ export class RoutineRunner implements SessionRoutines {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
     const routine = id === ANONYMOUS_ID ? call.routine : yield* this.#currentVersionOf(id, name);
-    // Without an ACL, every role has EXECUTE.
-    if (routine.acl !== undefined) yield* this.#requireExecutePrivilege(routine);
+    // Without an ACL, every role has EXECUTE. A native function checks no table privileges, so its role must exist.
+    if (routine.acl !== undefined || routine.language === 'internal')
+      yield* this.#requireExecutePrivilege(routine);
     if (routine.language === 'internal') {
       if (!this.inserts.isEmpty) yield* this.inserts.write();
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
@@ -187,7 +188,7 @@ export class RoutineRunner implements SessionRoutines {
       const native = coordFunction(routine.body);
       if (native.hasLastingEffects === true)
         this.#ctx.effects.noteRestartable(`it called ${routine.schema}.${name}()`);
-      return yield* native.run(this.#ctx, args, { types: call.types, pastTs });
+      return yield* native.run(this.#ctx, args, { routine, types: call.types, pastTs });
     }
     const activation = activationOf(
       this,

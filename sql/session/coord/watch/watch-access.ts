@@ -1,16 +1,16 @@
 /** Decides what a session may watch, and when. */
 import type { RelationDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
+import { permissionDenied } from '../../../catalog/roles/denials.ts';
 import {
   relationPrivileges,
   requirePrivilege,
 } from '../../../catalog/roles/relation-privileges.ts';
-import { privilegesOfRole, type RolePrivileges } from '../../../catalog/roles/role-privileges.ts';
+import type { RolePrivileges } from '../../../catalog/roles/role-privileges.ts';
 import { isSystemRelation } from '../../../catalog/system/system-table.ts';
 import { isSubjectToPolicies } from '../../../catalog/tables/row-security.ts';
 import { isTemporary } from '../../../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
-import type { PrivilegeContext } from '../../state/session-context.ts';
 import { insideTransactionBlock } from '../../statements/block-checks.ts';
 import type { TransactionBlock } from '../../transaction/transaction-block.ts';
 
@@ -25,14 +25,14 @@ export function requireOwnTransaction({ isExplicit, isFresh, txn }: TransactionB
 
 /** Returns the relation if it is a permanent table, all of whose rows and columns the user may read. */
 export function requireWatchable(
-  ctx: PrivilegeContext,
+  privileges: RolePrivileges,
   relation: RelationDescriptor,
 ): TableDescriptor {
   if (isSystemRelation(relation)) throw cannotWatch('system relation', relation);
   if (relation.kind !== 'table') throw cannotWatch(relation.kind, relation);
   if (isTemporary(relation)) throw cannotWatch('temporary table', relation);
-  const privileges = privilegesOf(ctx);
-  if (privileges === undefined) return relation;
+  // A table that is given by its OID has not passed the check of a name lookup.
+  if (!privileges.canUse(relation.schema)) throw permissionDenied('schema', relation.schema);
   const names = relation.columns.flatMap(({ name, isHidden }) => (isHidden ? [] : name));
   requirePrivilege(privileges, relation, 'r', names);
   if (!isSubjectToPolicies(relation, privileges)) return relation;
@@ -47,18 +47,11 @@ export function requireWatchable(
  * single columns do not cover a column that has been dropped, which older events still contain.
  */
 export function readableColumns(
-  ctx: PrivilegeContext,
+  privileges: RolePrivileges,
   table: TableDescriptor,
 ): ReadonlySet<number> | undefined {
-  const privileges = privilegesOf(ctx);
-  if (privileges === undefined || relationPrivileges(privileges, table).includes('r'))
-    return undefined;
+  if (relationPrivileges(privileges, table).includes('r')) return undefined;
   return new Set(table.columns.map(({ id }) => id));
-}
-
-function privilegesOf({ roles, settings }: PrivilegeContext): RolePrivileges | undefined {
-  const { oid, isSuperuser } = settings.config.user;
-  return isSuperuser ? undefined : privilegesOfRole(roles, oid);
 }
 
 function cannotWatch(what: string, { name }: RelationDescriptor): SqlError {

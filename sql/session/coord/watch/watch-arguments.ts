@@ -4,6 +4,7 @@ import { KEY_MIN, type Key } from '../../../../src/base/span.ts';
 import type { Steps } from '../../../../src/base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { asRelation } from '../../../catalog/descriptors.ts';
+import type { RolePrivileges } from '../../../catalog/roles/role-privileges.ts';
 import { keyPrefixOf, primaryKeyOf } from '../../../coord/watch/watch-event.ts';
 import { SqlError, datatypeMismatch, undefinedTable } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
@@ -38,6 +39,7 @@ const TIMEOUT_MAX_MS = 3_600_000;
 
 export function* tablesOfArgument(
   ctx: CatalogContext,
+  role: RolePrivileges,
   argument: Argument,
   format: ReadContext,
 ): Steps<readonly NamedTable[]> {
@@ -49,13 +51,17 @@ export function* tablesOfArgument(
   }
   const tables = new Map<number, NamedTable>();
   for (const item of items) {
-    const named = yield* findTable(ctx, notNull(item, 'tables'));
+    const named = yield* findTable(ctx, role, notNull(item, 'tables'));
     tables.set(named.table.id, named);
   }
   return [...tables.values()];
 }
 
-function* findTable(ctx: CatalogContext, { type, value }: Argument): Steps<NamedTable> {
+function* findTable(
+  ctx: CatalogContext,
+  role: RolePrivileges,
+  { type, value }: Argument,
+): Steps<NamedTable> {
   if (type.oid === REGCLASS.oid || type.oid === OID.oid) {
     const found = asRelation(yield* withCatalog(ctx, (catalog) => catalog.byId(value as number)));
     if (found === undefined) {
@@ -63,7 +69,7 @@ function* findTable(ctx: CatalogContext, { type, value }: Argument): Steps<Named
       throw new SqlError(SQLSTATE.UNDEFINED_TABLE, message);
     }
     const isQualified = !ctx.settings.config.searchPath.includes(found.schema);
-    return namedTable(requireWatchable(ctx, found), isQualified);
+    return namedTable(requireWatchable(role, found), isQualified);
   }
   if (categoryOf(type) !== 'S') {
     const message = `argument "tables" must be a name, a regclass or an array of them, not type ${displayName(type)}`;
@@ -72,7 +78,7 @@ function* findTable(ctx: CatalogContext, { type, value }: Argument): Steps<Named
   const { schema, name } = relationOfText(value as string, (each) => isCurrentDatabase(ctx, each));
   const found = yield* findRelation(ctx, schema, name);
   if (found === undefined) throw undefinedTable(plainName(value as string));
-  return namedTable(requireWatchable(ctx, found), schema !== undefined);
+  return namedTable(requireWatchable(role, found), schema !== undefined);
 }
 
 function namedTable(table: TableDescriptor, isQualified: boolean): NamedTable {

@@ -7,13 +7,16 @@ import { publishedTimestamp } from '../../../../src/base/kv/run-transaction.ts';
 import { KvError } from '../../../../src/base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../../src/base/steps.ts';
 import { addMs, TS_ZERO, type Timestamp } from '../../../../src/base/timestamp.ts';
+import type { RolePrivileges } from '../../../catalog/roles/role-privileges.ts';
 import type { WatchCursor } from '../../../coord/watch/watch-cursor.ts';
 import { cannotResume, tableDropped } from '../../../coord/watch/watch-errors.ts';
 import { Yielder } from '../../../exec/operator.ts';
 import { listArray } from '../../../types/arrays/array.ts';
 import type { Datum } from '../../../types/datum.ts';
 import type { SessionContext, SessionWith } from '../../state/session-context.ts';
+import { roleAfterWait } from '../after-wait.ts';
 import type { CoordFunction } from '../coord-function.ts';
+import { currentRole } from '../lease-functions.ts';
 import { readableColumns, requireOwnTransaction, requireWatchable } from './watch-access.ts';
 import type { Argument, NamedTable } from './watch-arguments.ts';
 import { invalid, prefixOfArgument, tablesOfArgument, timeoutMsOf } from './watch-arguments.ts';
@@ -30,12 +33,16 @@ export const WATCH_FUNCTION: CoordFunction = {
     `watch(tables "any", after bigint DEFAULT NULL, timeout "any" DEFAULT '30 s'::text, ` +
     `prefix "any" DEFAULT NULL::text) RETURNS TABLE (${RESULT_COLUMNS})`,
   isUnfenced: true,
-  *run(ctx, args, { types }) {
+  *run(ctx, args, site) {
     requireOwnTransaction(ctx.ensureBlock());
-    const argument = (i: number): Argument => ({ type: must(types[i]), value: args[i] ?? null });
+    const argument = (i: number): Argument => ({
+      type: must(site.types[i]),
+      value: args[i] ?? null,
+    });
     const { evalContext } = ctx.routines;
     const timeoutMs = timeoutMsOf(argument(2), evalContext);
-    const tables = yield* tablesOfArgument(ctx, argument(0), evalContext);
+    const role = yield* currentRole(ctx);
+    const tables = yield* tablesOfArgument(ctx, role, argument(0), evalContext);
     const prefixes = new Map(
       tables.map(({ table }) => [table.id, prefixOfArgument(table, argument(3), evalContext)]),
     );
@@ -48,7 +55,7 @@ export const WATCH_FUNCTION: CoordFunction = {
     try {
       yield* wait(feed.requireTablesAt(after, ctx.signal));
       yield* poll(ctx, cursor, timeoutMs);
-      rows = yield* takeRows(ctx, cursor, tables);
+      rows = yield* takeRows(ctx, yield* roleAfterWait(ctx, site, role), cursor, tables);
       return listArray(rows);
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'too_old') throw error;
@@ -95,6 +102,7 @@ function* poll(ctx: SessionContext, cursor: WatchCursor, timeoutMs: number): Ste
 /** Checks the privileges again, because they may have changed during the wait, and returns the call's result. */
 function* takeRows(
   ctx: SessionContext,
+  role: RolePrivileges,
   cursor: WatchCursor,
   tables: readonly NamedTable[],
 ): Steps<Datum[]> {
@@ -104,7 +112,7 @@ function* takeRows(
   for (const { table, shownName } of tables) {
     const newest = yield* catalog.newestById(table.id);
     if (newest?.kind !== 'table') throw tableDropped(table.name);
-    const readable = readableColumns(ctx, requireWatchable(ctx, newest));
+    const readable = readableColumns(role, requireWatchable(role, newest));
     outputs.set(table.id, { shownName, readable, format });
   }
   const rows: Datum[] = [];
