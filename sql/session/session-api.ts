@@ -108,6 +108,8 @@ export interface SessionOptions {
   readonly user: string;
   /** Whether `user` must be an existing role. If not, an unknown name is admitted and acts as a superuser. */
   readonly mustBeRole?: boolean | undefined;
+  /** The OID of the role that the client has authenticated as. `user` must still be its name. */
+  readonly admittedAs?: number | undefined;
   readonly database: string;
   /**
    * The canonical name of the database that the login rules were matched against. `database` must still resolve to it.
@@ -277,6 +279,8 @@ export interface PipelineSink {
 
 /** A user who is trying to log in, with what the role catalog says about that name. */
 export interface Applicant {
+  /** Undefined if no role has the name. */
+  readonly roleOid: number | undefined;
   /** Returns true if the user is that role or a member of it. Being a superuser does not count as membership. */
   isMemberOf(role: string): boolean;
   /**

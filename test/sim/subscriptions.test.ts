@@ -87,6 +87,18 @@ describe('a subscription', () => {
     expect(running()).toHaveLength(1);
   });
 
+  it('applies nothing once its owner is no longer a superuser', async () => {
+    const { source, target, until, state } = await start(1);
+    await target('CREATE ROLE ann LOGIN SUPERUSER REPLICATION; GRANT ALL ON t TO ann');
+    await target(creation('enabled = false'));
+    await target('ALTER SUBSCRIPTION s OWNER TO ann; ALTER SUBSCRIPTION s ENABLE');
+    await until(state(), 'streaming');
+    await target('ALTER ROLE ann NOSUPERUSER');
+    await source('INSERT INTO t VALUES (2)');
+    await until(state(), 'stopped');
+    expect(await target(ROWS)).toBe('1');
+  });
+
   it('stops at a conflict until SKIP or ENABLE, and shows the row only to superusers', async () => {
     const { logged, source, target, until, state } = await start(1);
     await target('INSERT INTO t VALUES (777), (888); CREATE ROLE ann');

@@ -81,12 +81,15 @@ export class RolePrivileges {
   readonly #inherited: ReadonlySet<number>;
   /** The roles that this role can switch to with SET ROLE. */
   readonly #reachable: ReadonlySet<number>;
+  /** False for a role that does not exist, such as that of a session after DROP ROLE. */
+  readonly #isInPublic: boolean;
   #lacksPublicFunction: boolean | undefined;
 
   constructor(roles: RolesDescriptor, oid: number) {
     this.oid = oid;
     this.#roles = roles;
     const role = roleWithOid(roles, oid);
+    this.#isInPublic = role !== undefined || oid === PUBLIC;
     this.isSuperuser = role?.isSuperuser === true;
     this.bypassesRowSecurity = role?.bypassesRowSecurity === true;
     this.#inherited = membershipClosure(roles, oid, true);
@@ -172,7 +175,7 @@ export class RolePrivileges {
 
   #fromList(acl: Acl, what: 'privileges' | 'options'): string {
     const isMine = (grantee: number): boolean =>
-      grantee === PUBLIC ? what === 'privileges' : this.#inherited.has(grantee);
+      grantee === PUBLIC ? what === 'privileges' && this.#isInPublic : this.#inherited.has(grantee);
     return acl.reduce((all, item) => (isMine(item.grantee) ? union(all, item[what]) : all), '');
   }
 

@@ -82,7 +82,7 @@ export class PrivilegeLookups implements PrivilegeHooks {
     object: ObjectName,
     list: string,
   ): boolean | null {
-    const oid = this.#roleOid(role);
+    const oid = this.#granteeOid(role);
     const kind = KINDS[what];
     const asked = parsePrivileges(list, kind === undefined ? undefined : allPrivileges(kind));
     if (kind === undefined) return privilegesOfRole(this.#schema.roles, oid).isSuperuser;
@@ -106,7 +106,7 @@ export class PrivilegeLookups implements PrivilegeHooks {
     column: ObjectName,
     list: string,
   ): boolean | null {
-    const oid = this.#roleOid(role);
+    const oid = this.#granteeOid(role);
     const asked = parsePrivileges(list, allPrivileges('c'));
     const relation = this.#relation(table);
     if (relation === undefined || relation.kind === 'index') return null;
@@ -187,6 +187,13 @@ export class PrivilegeLookups implements PrivilegeHooks {
   #texts(acl: Acl): readonly string[] {
     const { roles } = this.#schema;
     return acl.map((item) => aclText(item, (oid) => roleWithOid(roles, oid)?.name ?? String(oid)));
+  }
+
+  /** As in PostgreSQL, a question about an unknown OID is answered for PUBLIC. */
+  #granteeOid(role: ObjectName | undefined): number {
+    const isUnknown =
+      typeof role === 'number' && roleWithOid(this.#schema.roles, role) === undefined;
+    return isUnknown ? PUBLIC : this.#roleOid(role);
   }
 
   #roleOid(role: ObjectName | undefined): number {

@@ -31,6 +31,8 @@ export interface SenderPorts {
   readonly channel: ReplicationChannel;
   readonly progress: ConsumerProgress;
   readonly store: (progress: SlotProgress) => Promise<void>;
+  /** Throws if the consumer's role may no longer replicate. */
+  readonly checkAccess: () => void;
   /** The setting `wal_sender_timeout`. 0 means no limit. */
   readonly timeoutMs: number;
   /** The time of the command. The stream is catching up until it has passed it. */
@@ -98,6 +100,7 @@ export class WalSender {
   async #send({ bytes, messages, resolved }: OutputBatch): Promise<void> {
     const { kv, channel, clock, progress } = this.#ports;
     kv.checkAdvisoryLocks();
+    this.#ports.checkAccess();
     this.signal.throwIfAborted();
     channel.setTime(clock.wallMs());
     for (const message of messages) {

@@ -97,6 +97,7 @@ export function applicantOf(
     randomBytes: (count: number) => env.random.bytes(count),
   };
   return {
+    roleOid: role?.oid,
     noPassword,
     isMemberOf,
     databaseNames(database) {
@@ -173,8 +174,12 @@ export function admit(
   options: SessionOptions,
   { oid, connectionLimit }: Database,
 ): Role | undefined {
-  const { user, database } = options;
+  const { user, database, admittedAs } = options;
   const role = requireLoginRights(roles, options, oid);
+  if (admittedAs !== undefined && role?.oid !== admittedAs) {
+    const message = `role "${user}" was dropped or renamed during authentication`;
+    throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
+  }
   if (role === undefined || role.isSuperuser) return role;
   const count = [...sessions.values()].filter((session) => session.user === user).length;
   if (role.connectionLimit >= 0 && count >= role.connectionLimit) {

@@ -12,7 +12,7 @@ import { INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { requireReplicationVersion } from './session-slots.ts';
-import { requireReplicationRole } from './slot-access.ts';
+import { requireReplicationLogin } from './slot-access.ts';
 import { checkSnapshotAction, startSnapshot } from './slot-snapshots.ts';
 import { startReplication } from './start-replication.ts';
 
@@ -27,8 +27,7 @@ export function* runReplicationCommand(
 ): Steps<void> {
   const command = parseReplicationCommand(text);
   if (ctx.block?.isFailed === true) throw inFailedTransaction();
-  // The role may have lost the attribute since the login.
-  requireReplicationRole(ctx.roles, ctx.settings.config.sessionUser, 'use replication slots');
+  requireReplicationLogin(ctx);
   requireReplicationVersion(ctx.shared.kv);
   switch (command.kind) {
     case 'IDENTIFY_SYSTEM':
@@ -38,7 +37,7 @@ export function* runReplicationCommand(
       yield* wait(createSlot(ctx, command, sink));
       break;
     case 'DROP_REPLICATION_SLOT':
-      yield* wait(ctx.slots.drop(command.name, command.waits));
+      yield* wait(ctx.slots.drop(command.name, command.waits, () => requireReplicationLogin(ctx)));
       break;
     case 'START_REPLICATION':
       yield* wait(startReplication(ctx, command, sink));

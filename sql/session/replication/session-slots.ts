@@ -85,10 +85,15 @@ export class SessionSlots {
     });
   }
 
-  drop(name: string, waitsForever = false): Promise<void> {
+  /** `checkAccess` is called after the wait for the slot. */
+  drop(name: string, waitsForever: boolean, checkAccess: () => void): Promise<void> {
     return this.#run(async () => {
       const slot = await this.find(name);
-      await this.#whileLocked(slot, () => this.#store().drop(slot), waitsForever);
+      const drop = (): Promise<void> => {
+        checkAccess();
+        return this.#store().drop(slot);
+      };
+      await this.#whileLocked(slot, drop, waitsForever);
       await this.#releaseTemporary(slot.id);
     });
   }

@@ -8,7 +8,7 @@ import { LogicalStream } from '../../replication/decoding/logical-stream.ts';
 import type { LogicalStreamOptions } from '../../replication/decoding/stream-api.ts';
 import type { SlotDefinition } from '../../replication/slots/slot-rows.ts';
 import { initialSnapshot } from '../catalog/catalog-state.ts';
-import type { SessionContext } from '../state/session-context.ts';
+import type { PrivilegeContext, SessionContext } from '../state/session-context.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 
 /** The REPLICATION attribute is not inherited, and gives access to the changes of all tables. */
@@ -22,6 +22,11 @@ export function requireReplicationRole(
   throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message, {
     severity: purpose === 'start walsender' ? 'FATAL' : 'ERROR',
   });
+}
+
+/** Checks a replication connection again, because its role may have lost the attribute since the login. */
+export function requireReplicationLogin({ roles, settings }: PrivilegeContext): void {
+  requireReplicationRole(roles, settings.config.sessionUser, 'use replication slots');
 }
 
 export function openDecoder(

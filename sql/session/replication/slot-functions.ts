@@ -22,7 +22,7 @@ export function slotHooks(ctx: SessionContext): SlotHooks {
   const { slots, shared } = ctx;
   const perform = <T>(action: string, work: () => Promise<T>): T =>
     once(action, () => {
-      requireReplicationRole(ctx.roles, ctx.settings.config.user, 'use replication slots');
+      requireSlotUser(ctx);
       ctx.effects.noteLasting('it used a replication slot');
       return wait(work());
     });
@@ -41,12 +41,16 @@ export function slotHooks(ctx: SessionContext): SlotHooks {
         const { isTemporary = source.isTemporary, plugin = source.plugin } = changes;
         return (await slots.create({ name, plugin, isTemporary, source })).confirmed;
       }),
-    drop: (name) => perform('drop slot', () => slots.drop(name)),
+    drop: (name) => perform('drop slot', () => slots.drop(name, false, () => requireSlotUser(ctx))),
     advance: (name, target) =>
       perform('advance slot', () => slots.consume(name, (held) => advance(ctx, held, target))),
     changes: (request) =>
       perform('read slot', () => slots.consume(request.name, (held) => read(ctx, held, request))),
   };
+}
+
+function requireSlotUser({ roles, settings }: SessionContext): void {
+  requireReplicationRole(roles, settings.config.user, 'use replication slots');
 }
 
 function afterWrites(): SqlError {
@@ -90,6 +94,7 @@ async function read(
     const result = new CollectedChanges(isBinary ? 'latin1' : 'utf8');
     const after = await result.collect(decoder, { after: slot.after, lastTs, countMax });
     signal.throwIfAborted();
+    requireSlotUser(ctx);
     if (isConsuming) {
       const sentTxns = slot.sentTxns + result.txns;
       const sentBytes = slot.sentBytes + result.bytes;

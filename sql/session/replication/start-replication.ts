@@ -11,7 +11,7 @@ import type { ResultSink } from '../session-api.ts';
 import { durationMs } from '../settings/setting-kinds.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { insideTransactionBlock } from '../statements/block-checks.ts';
-import { openDecoder } from './slot-access.ts';
+import { openDecoder, requireReplicationLogin } from './slot-access.ts';
 
 export async function startReplication(
   ctx: SessionContext,
@@ -31,6 +31,7 @@ export async function startReplication(
       channel: must(sink.replicationChannel?.()),
       progress,
       store,
+      checkAccess: () => requireReplicationLogin(ctx),
       timeoutMs: durationMs(ctx.settings.show('wal_sender_timeout')),
       startedTs,
     });

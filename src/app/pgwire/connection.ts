@@ -412,6 +412,7 @@ export class Connection {
     database,
     admittedTo,
     mustBeRole,
+    admittedAs,
     isSuperuser,
     isReplication,
     encryption,
@@ -426,6 +427,7 @@ export class Connection {
     const session = await this.#host.sessions.open({
       user,
       mustBeRole,
+      admittedAs,
       database,
       admittedTo,
       parameters: rest,

@@ -80,6 +80,7 @@ export interface Admitted {
   /** The real name of the database, if the client sent an alias. Otherwise it equals `database`. */
   readonly admittedTo: string;
   readonly mustBeRole: boolean;
+  readonly admittedAs: number | undefined;
   readonly isSuperuser: boolean;
   readonly isReplication: boolean;
   readonly encryption: SessionEncryption | undefined;
@@ -246,6 +247,7 @@ export class ClientLogin {
       database,
       admittedTo,
       mustBeRole,
+      admittedAs: applicant.roleOid,
       isSuperuser,
       isReplication,
       encryption: shown,

@@ -58,7 +58,7 @@ export async function logInToMonitor(
     return 'no rule';
   }
   if (!(await verifyPassword(host, client, stretch))) return 'wrong';
-  return applicant.mayMonitor ? 'admitted' : 'no right';
+  return (await host.sessions.applicant(user)).mayMonitor ? 'admitted' : 'no right';
 }
 
 /**
@@ -77,7 +77,8 @@ export async function verifyPassword(
   if (!isRight) noteRefusal(host, { address, user, reason, by });
   const waitMs = host.wrongTries.waitMs(parseIp(address));
   if (waitMs > 0) await host.env.scheduler.sleep(waitMs);
-  return isRight;
+  // The role may have been dropped during the check. Its name would then act as a superuser for a local client.
+  return isRight && (await host.sessions.applicant(user)).roleOid === applicant.roleOid;
 }
 
 function isForPasswords({ method, clientCert }: AccessRule): boolean {

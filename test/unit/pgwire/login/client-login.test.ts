@@ -15,7 +15,7 @@ host all all            127.0.0.0/8 scram-sha-256
 
 interface Login {
   readonly user: string;
-  readonly password?: string;
+  readonly password?: string | (() => Promise<string>);
   readonly database?: string;
 }
 
@@ -79,6 +79,20 @@ describe('with authentication rules', () => {
     expect(await whoIs(server, { user: 'staff', password: 'x' })).toBe(
       '28000 | role "staff" is not permitted to log in',
     );
+  });
+
+  it('does not accept the password of a dropped role for a new role of the same name', async () => {
+    const admin = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'postgres' });
+    await admin.connect();
+    await admin.query("CREATE ROLE eve LOGIN PASSWORD 'old'");
+    const password = async (): Promise<string> => {
+      await admin.query("DROP ROLE eve; CREATE ROLE eve LOGIN SUPERUSER PASSWORD 'new'");
+      return 'old';
+    };
+    expect(await whoIs(server, { user: 'eve', password })).toBe(
+      '28000 | role "eve" was dropped or renamed during authentication',
+    );
+    await admin.end();
   });
 
   /** Starts a SCRAM exchange as `user`, and returns the server's first message. */
