@@ -1,4 +1,5 @@
 /** The parser fuzzers by name. */
+import { hpack, http2, protobuf } from './etcd-targets.ts';
 import { importFiles } from './import-target.ts';
 import { replication } from './replication-target.ts';
 import type { Target } from './target.ts';
@@ -7,6 +8,9 @@ import { copy, wire } from './wire-targets.ts';
 
 export const TARGETS: Readonly<Record<string, Target>> = {
   wire,
+  http2,
+  hpack,
+  protobuf,
   sql,
   copy,
   replication,
