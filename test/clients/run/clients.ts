@@ -8,6 +8,8 @@ export interface Client extends Requirements {
   /** The program and its arguments, with paths relative to `test/clients`. The database URL is appended. */
   readonly command: readonly string[];
   readonly runs: string;
+  /** True for a client of etcd's API. It gets the URLs of all nodes instead, separated by commas. */
+  readonly usesEtcd?: boolean;
 }
 
 function node(
@@ -191,6 +193,16 @@ const OTHER_CLIENTS: readonly Client[] = [
     packages: ['gitea'],
     command: [process.execPath, 'gitea/gitea.mjs'],
     runs: 'an application with 112 tables: repositories, issues, pull requests',
+  },
+  {
+    name: 'kube-apiserver',
+    title: 'kube-apiserver',
+    language: 'Go',
+    from: 'conda-forge',
+    packages: ['kubernetes-server'],
+    command: [process.execPath, 'kubernetes/kube-apiserver.mjs'],
+    usesEtcd: true,
+    runs: "[etcd's API](etcd.md): create, paged list, conflict, delete, custom resource, watch",
   },
   debian('pg_dump', {
     title: 'pg_dump and pg_restore',

@@ -15,6 +15,7 @@ import { spawn } from 'node:child_process';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
+import { freePorts } from '../../support/free-ports.ts';
 import { ProcessCluster } from '../../support/process-cluster.ts';
 import { APPLICATIONS, driveApplication } from '../applications/applications.ts';
 import type { Application } from '../applications/harness.ts';
@@ -29,6 +30,7 @@ import type { Result } from './results.ts';
 import { writeResults } from './results.ts';
 
 const POSTGRES_PORT = 5432;
+const NODE_COUNT = 3;
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
@@ -56,7 +58,9 @@ function choose(): { clients: readonly Client[]; applications: readonly Applicat
   if (names.length === 0 && !all && !applications)
     return { clients: NODE_CLIENTS, applications: [] };
   return {
-    clients: CLIENTS.filter(({ name }) => all || names.includes(name)),
+    clients: CLIENTS.filter(({ name }) => all || names.includes(name)).filter(
+      ({ usesEtcd }) => usesEtcd !== true || options.url === undefined,
+    ),
     applications: APPLICATIONS.filter(({ name }) => applications || names.includes(name)),
   };
 }
@@ -87,12 +91,30 @@ function runApplication({ command }: Client, url: string): Promise<string | unde
   });
 }
 
+/** Clients of etcd's API get a cluster of their own, because its port adds an extension that the others would see. */
+async function runOnEtcdPorts(client: Client): Promise<string | undefined> {
+  const ports = await freePorts(NODE_COUNT);
+  const cluster = await ProcessCluster.start({
+    nodes: NODE_COUNT,
+    prepare: ({ id }) =>
+      Promise.resolve({ prefix: [], flags: ['--etcd-port', String(ports[id - 1])] }),
+  });
+  try {
+    const urls = cluster.nodes.map(({ id, host }) => `http://${host}:${ports[id - 1]}`);
+    return await runApplication(client, urls.join(','));
+  } finally {
+    await cluster.stop();
+  }
+}
+
 async function runClients(clients: readonly Client[], url: string): Promise<Result[]> {
   const results: Result[] = [];
   for (const client of clients) {
     const version = (await installedVersion(client, client.packages[0] ?? '')) ?? '';
     await emptySchema(url);
-    const output = await runApplication(client, url);
+    const output = await (client.usesEtcd === true
+      ? runOnEtcdPorts(client)
+      : runApplication(client, url));
     const isPassed = output === undefined;
     print(`${client.name} ${version}: ${isPassed ? 'passes' : `fails\n${output}\n`}`);
     results.push({ client, version, isPassed });
