@@ -1,4 +1,5 @@
 /** The parser fuzzers by name. */
+import { backupFiles } from './backup-target.ts';
 import { hpack, http2, protobuf } from './etcd-targets.ts';
 import { importFiles } from './import-target.ts';
 import { replication } from './replication-target.ts';
@@ -7,6 +8,7 @@ import { jsonPath, sql, types } from './text-targets.ts';
 import { copy, wire } from './wire-targets.ts';
 
 export const TARGETS: Readonly<Record<string, Target>> = {
+  backup: backupFiles,
   wire,
   http2,
   hpack,
