@@ -53,19 +53,19 @@ export function withDamage(job: Job, { damage, fullTs }: PointCheck): Job {
   };
 }
 
-/** Paces the repeated checks of one location. */
+/** Paces the repeated checks of one location. Only those of a running job scrub data files. */
 export class CheckSchedule {
   readonly #clock: BackupEnv['clock'];
-  readonly #scrubs: boolean;
+  readonly #isRunning: boolean;
   #lastMs: number;
   #pauseMs = PAUSE_MIN_MS;
   /** Negative after a scrub has ended with a file that was larger than its budget. */
   #budgetBytes = 0;
   #scrubFrom: ScrubPosition | undefined;
 
-  constructor({ clock }: BackupEnv, { scrubs }: { readonly scrubs: boolean }) {
+  constructor({ clock }: BackupEnv, { isRunning }: { readonly isRunning: boolean }) {
     this.#clock = clock;
-    this.#scrubs = scrubs;
+    this.#isRunning = isRunning;
     this.#lastMs = clock.monotonicMs();
   }
 
@@ -75,14 +75,15 @@ export class CheckSchedule {
 
   /** A check that throws is repeated after the usual pause. */
   async run(archive: Archive, point: ExpectedPoint): Promise<PointCheck> {
-    const earnedBytes = this.#scrubs ? (SCRUB_BYTES * this.#pauseMs) / PAUSE_MAX_MS : 0;
+    const earnedBytes = this.#isRunning ? (SCRUB_BYTES * this.#pauseMs) / PAUSE_MAX_MS : 0;
     const budgetBytes = Math.min(SCRUB_BYTES, this.#budgetBytes + earnedBytes);
     try {
       const check = await checkPoint(archive, point, { budgetBytes, scrubFrom: this.#scrubFrom });
       this.#budgetBytes = budgetBytes - check.scrubbedBytes;
       this.#scrubFrom = check.scrubFrom;
-      // A store that keeps losing files must not cause one full backup after another.
-      const leastMs = check.damage === undefined ? PAUSE_MIN_MS : 2 * this.#pauseMs;
+      // A store that keeps losing files must not cause one full backup after another. Idle locations back off too.
+      const leastMs =
+        check.damage === undefined && this.#isRunning ? PAUSE_MIN_MS : 2 * this.#pauseMs;
       const pauseMs = Math.max(leastMs, check.manifestCount * PAUSE_PER_MANIFEST_MS);
       this.#pauseMs = Math.min(pauseMs, PAUSE_MAX_MS);
       return check;
@@ -121,7 +122,7 @@ export class JobChecks {
     );
     const before = this.#schedules;
     this.#schedules = new Map(
-      own.map(({ id }) => [id, before.get(id) ?? new CheckSchedule(env, { scrubs: false })]),
+      own.map(({ id }) => [id, before.get(id) ?? new CheckSchedule(env, { isRunning: false })]),
     );
     const job = own.find(({ id }) => this.#schedules.get(id)?.isDue === true);
     if (job === undefined) return;

@@ -288,6 +288,8 @@ it('a role that was granted backups takes them only as a superuser has set them 
   ])
     await expect(run(text), text).rejects.toMatchObject(failure('42501'));
   expect(paths(/manifests/)).toEqual(files);
-  await run('RESET ROLE; REVOKE EXECUTE ON FUNCTION pg_backup_start FROM ann; SET ROLE ann');
+  await run('RESET ROLE');
+  await expect(run('DROP ROLE ann')).rejects.toMatchObject(failure('2BP01'));
+  await run('REVOKE EXECUTE ON FUNCTION pg_backup_start FROM ann; SET ROLE ann');
   await expect(backUp()).rejects.toMatchObject(failure('42501'));
 });

@@ -207,6 +207,9 @@ export class BackupChecker {
       const asOf = random.next() < 0.2 ? undefined : drawTime(random, this.#log, interval);
       await this.#atAnyNode(async (backups, { signal }) => {
         const jobs = await backups.jobs(signal);
+        const damaged = jobs.find(({ problem }) => problem === 'damaged');
+        if (damaged !== undefined)
+          throw new Violation(`an intact backup counts as damaged: ${damaged.error}`);
         const reported = jobs.find(({ location }) => location === coverage.location)?.restorableTo;
         if (reported !== undefined) await coverage.checkReported(reported);
         if (random.next() < 0.25) await this.#verifyFiles(backups, coverage, signal, false);
