@@ -3,7 +3,7 @@
  * these descriptors list. Dropped indexes and the rows of another restore that was running are therefore left behind.
  */
 import { must } from '../../src/base/assert.ts';
-import type { BackupSnapshot } from '../../src/base/kv/backups.ts';
+import type { BackupSnapshot, ReserveMemory } from '../../src/base/kv/backups.ts';
 import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { Span } from '../../src/base/span.ts';
 import { pointSpan } from '../../src/base/span.ts';
@@ -27,6 +27,7 @@ import type { LocalDescriptor } from '../objects/database/contents.ts';
 
 export interface BackupSource {
   readonly snapshot: BackupSnapshot;
+  readonly reserve: ReserveMemory;
   /** Counts one object as processed, and yields to the event loop if the session's time slice is over. */
   yieldIfDue(): Steps<void>;
   /** Converts the stored state of a sequence into one that continues after all values that any node had reserved. */
@@ -86,6 +87,16 @@ export class BackupDatabase {
   }
 }
 
+/** Estimates the memory of a catalog row of `bytes` once it is decoded. */
+function decodedBytes(bytes: number): number {
+  return 2 * bytes + 256;
+}
+
+/** Estimates the further memory that publishing it takes: the copies in the plans, and its names, edges and fence. */
+export function publishedBytes(bytes: number): number {
+  return 3 * bytes + 3072;
+}
+
 type Reader = readonly [span: Span, read: (row: KvRow) => unknown];
 
 export function* readCluster(source: BackupSource): Steps<BackupCluster> {
@@ -108,14 +119,17 @@ export function* readCluster(source: BackupSource): Steps<BackupCluster> {
   return { roles, comments: shared, subscriptionRows };
 }
 
+/** With `arePublished`, it also reserves the memory for publishing all objects, so that it fails early. */
 export function* readDatabases(
   source: BackupSource,
   oids: readonly number[],
+  arePublished = false,
 ): Steps<BackupDatabase[]> {
   const databases = oids.map((oid) => new BackupDatabase(oid));
   yield* readAll(
     source,
     databases.flatMap((database) => readersOf(source, database)),
+    arePublished,
   );
   for (const database of databases) if (database.isGraphStale) yield* linkNames(source, database);
   return databases;
@@ -143,7 +157,11 @@ function readersOf(source: BackupSource, database: BackupDatabase): Reader[] {
 }
 
 /** Passes each row to the reader of its span, in one pass over the backup. */
-function* readAll(source: BackupSource, given: readonly Reader[]): Steps<void> {
+function* readAll(
+  source: BackupSource,
+  given: readonly Reader[],
+  arePublished = false,
+): Steps<void> {
   const readers = given.toSorted(([a], [b]) => (a.start < b.start ? -1 : 1));
   const cursor = source.snapshot.read(readers.map(([span]) => span));
   try {
@@ -153,6 +171,8 @@ function* readAll(source: BackupSource, given: readonly Reader[]): Steps<void> {
       const [, read] = must(readers[at]);
       for (let i = 0; i < rows.count; i++) {
         yield* source.yieldIfDue();
+        const bytes = rows.sizeOf(i, i + 1);
+        source.reserve(decodedBytes(bytes) + (arePublished ? publishedBytes(bytes) : 0));
         read({ key: rows.key(i), value: rows.value(i) });
       }
     }

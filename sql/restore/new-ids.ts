@@ -2,6 +2,7 @@
  * The ids that a restore gives to the objects of a backup. The backup's own ids cannot be kept, because the target may
  * have used or reserved them. Ids that are reserved together keep their order, and so the order of creation.
  */
+import type { ReserveMemory } from '../../src/base/kv/backups.ts';
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
@@ -21,9 +22,12 @@ import { mapOids, storesOids } from './oid-values.ts';
 
 /** The most ids that one restore translates. */
 const IDS_MAX = 2_000_000;
+/** The estimated memory of a translated id. */
+const ID_BYTES = 64;
 
 export class NewIds {
   readonly #objectIds: ObjectIds;
+  readonly #reserveMemory: ReserveMemory;
   readonly #new = new Map<number, number>();
   /** The live objects that stored values refer to, by their ids in the backup. */
   readonly #live = new Map<number, number>();
@@ -36,7 +40,8 @@ export class NewIds {
    */
   readonly ofValue: IdMap = idMapOf((id) => this.#live.get(id) ?? this.#new.get(id));
 
-  constructor(objectIds: ObjectIds) {
+  constructor(objectIds: ObjectIds, reserveMemory: ReserveMemory) {
+    this.#reserveMemory = reserveMemory;
     this.#objectIds = objectIds;
   }
 
@@ -58,6 +63,7 @@ export class NewIds {
       const message = `cannot restore more than ${IDS_MAX} different OIDs with one statement`;
       throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
     }
+    this.#reserveMemory(wanted.size * ID_BYTES);
     const sorted = Float64Array.from(wanted).sort();
     let next: number;
     // Another cluster can hand out the same ids. A restored lease is recognized only by its table's new id.

@@ -14,6 +14,7 @@ import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TICKS_PER_MS, addMs } from '../../src/base/timestamp.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import { loadKey } from '../catalog/store/catalog-keys.ts';
+import { encodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import type { ObjectIds } from '../ddl/object-ids.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -29,7 +30,7 @@ import {
 } from '../objects/table/indexes/unpublished-tables.ts';
 import type { RestoreTarget } from '../parser/ast/ast-restore.ts';
 import type { BackupSource } from './backup-catalog.ts';
-import { readCluster, readDatabases } from './backup-catalog.ts';
+import { publishedBytes, readCluster, readDatabases } from './backup-catalog.ts';
 import { storedFormOf } from './converted-values.ts';
 import { NewIds } from './new-ids.ts';
 import { warnOfSlots } from './open-slots.ts';
@@ -73,7 +74,7 @@ export interface Restored extends Loaded {
 export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Steps<Restored> {
   const { kv, snapshot } = ports;
   const clockTarget = clockTargetOf(kv.now(), snapshot.endTs);
-  const ids = new NewIds(ports.objectIds);
+  const ids = new NewIds(ports.objectIds, ports.reserve);
   const notices = new Set<string>();
   const warnings = new Map<string, string>();
   const cluster = yield* readCluster(ports);
@@ -83,6 +84,10 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
   yield* ports.inTransaction(function* (editor) {
     ({ tables } = yield* plan(editor));
   });
+  for (const { after } of request.target.kind === 'tables' ? tables : []) {
+    yield* ports.yieldIfDue();
+    ports.reserve(publishedBytes(encodeDescriptor(after).length));
+  }
   if (clockTarget !== undefined) yield* wait(kv.advanceClock(clockTarget));
 
   const indexes = tables.flatMap(({ after }) =>
@@ -123,11 +128,11 @@ function* plannerOf(
 ): Steps<RestorePlanner> {
   if (target.kind === 'cluster') {
     const oids = databasesOf(restore.cluster.roles).map(({ oid }) => oid);
-    const sources = yield* readDatabases(ports, oids);
+    const sources = yield* readDatabases(ports, oids, true);
     return (editor) => planCluster(editor, restore, sources, ports.scripts);
   }
   const database = databaseInBackup(restore, target.kind === 'database' ? target.name : name);
-  const source = must((yield* readDatabases(ports, [database.oid]))[0]);
+  const source = must((yield* readDatabases(ports, [database.oid], target.kind === 'database'))[0]);
   if (target.kind === 'tables')
     return (editor) =>
       planTables(editor, restore, {

@@ -4,6 +4,7 @@
  * it.
  */
 import type { BackupPorts, ObjectStore } from '../../src/base/env/object-store.ts';
+import type { ReserveMemory } from '../../src/base/kv/backups.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';
 import type { ScratchFiles } from '../../src/base/scratch.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
@@ -35,6 +36,8 @@ export interface Archive {
   readonly sizes: BackupSizes;
   readonly signal: AbortSignal;
   readonly randomBytes: (count: number) => Uint8Array;
+  /** Counts what grows with the number of files. Absent if no statement is reading the archive. */
+  readonly reserve?: ReserveMemory | undefined;
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
 }

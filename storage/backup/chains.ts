@@ -27,6 +27,10 @@ import type { ChainEnd } from './writers.ts';
 
 /** At most this many missing segments of one gap are named. */
 const NAMED_MAX = 1000;
+/** The estimated memory of a listed segment, of another manifest, and of a gap with its error. */
+const SEGMENT_BYTES = 150;
+const MANIFEST_BYTES = 600;
+const GAP_BYTES = 2000;
 
 export interface ListedFull extends ManifestFile {
   readonly ts: Timestamp;
@@ -87,6 +91,7 @@ export async function listChains(archive: Archive, only?: string): Promise<Chain
       continue;
     }
     const { chain, kind, ts, number, isReceipt } = parsed;
+    archive.reserve?.(kind === 'segment' ? SEGMENT_BYTES : MANIFEST_BYTES);
     const listing = listings.get(chain) ?? emptyListing(chain);
     listings.set(chain, listing);
     if (kind === 'expired') listing.base = maxTimestamp(listing.base, ts);
@@ -130,6 +135,7 @@ async function chainOf(archive: Archive, listing: Listing): Promise<Chain> {
   );
   for (const ts of lostFulls) {
     const error = new DamagedFile(archive, fullName(name, ts), 'is missing or empty');
+    archive.reserve?.(GAP_BYTES);
     gaps.push({ from: ts, to: fulls.find((full) => full.ts > ts)?.ts ?? TS_MAX, error });
   }
   const intervals: Interval[] = [];
@@ -162,6 +168,7 @@ async function timelineOf(
         number,
         isExact && number === next.number ? next.ts : undefined,
       );
+      archive.reserve?.(GAP_BYTES);
       gaps.push({ from: after(next.ts), to, error: new DamagedFile(archive, file, 'is missing') });
     }
   };
@@ -177,6 +184,7 @@ async function timelineOf(
       (header) => header.to,
       (error: unknown) => {
         if (!isUnreadable(error)) throw error;
+        archive.reserve?.(GAP_BYTES);
         gaps.push({ from: after(last.from), to: segments[i + 1]?.from ?? TS_MAX, error });
         return undefined;
       },

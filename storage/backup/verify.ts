@@ -31,6 +31,7 @@ import { Snapshot, notConsecutive } from './snapshot.ts';
 
 /** The location is listed again after about this many damaged files, to see whether they have expired. */
 const SUSPECTS_MAX = 1000;
+const DROPPED_INDEX_BYTES = 100;
 
 export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key'> {
   /** Called once for each file that is damaged or missing. */
@@ -74,6 +75,7 @@ class Verifier {
   /** Damaged or missing files that have not been reported yet. */
   readonly #suspects: DamagedFile[] = [];
   #damageCount = 0;
+  #hasListedAgain = false;
   /** The first readable manifest of the current chain. The others must have the same key. */
   #first: Manifest | undefined;
 
@@ -118,7 +120,10 @@ class Verifier {
   async reportSuspects(): Promise<void> {
     if (this.#suspects.length === 0) return;
     const suspects = this.#suspects.splice(0);
-    const chains = await listChains(this.#archive);
+    // Each of these listings replaces the previous one, so only the first is counted.
+    const reserve = this.#hasListedAgain ? undefined : this.#archive.reserve;
+    this.#hasListedAgain = true;
+    const chains = await listChains({ ...this.#archive, reserve });
     for (const error of suspects)
       if (!hasExpired(error.file, chains)) this.#options.onDamage(error);
   }
@@ -177,7 +182,9 @@ class Verifier {
         throw damagedBlock(archive, block, 'keys out of order');
       previous = key;
       const dropped = this.#options.droppedIndexOf(key);
-      if (dropped !== undefined) this.#dropped.add(dropped);
+      if (dropped === undefined || this.#dropped.has(dropped)) return;
+      archive.reserve?.(DROPPED_INDEX_BYTES);
+      this.#dropped.add(dropped);
     };
     if (from === to) {
       const rows = rowsOfBlock(archive, block, bytes);

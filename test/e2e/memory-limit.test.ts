@@ -4,6 +4,9 @@
  * same applies to etcd's calls and their errors.
  */
 import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { heapFlags } from '../../src/app/node/memory-shares.ts';
@@ -25,6 +28,7 @@ const times = (count: number, make: (i: number) => string): string[] =>
 describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
   let cluster: ProcessCluster;
   let admin: WireClient;
+  let backupDir: string;
   let clients: WireClient[] = [];
   let flood: EtcdFlood;
 
@@ -47,11 +51,12 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
   }
 
   beforeAll(async () => {
+    backupDir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backups-'));
     const etcdPort = await freePort();
     flood = new EtcdFlood(etcdPort);
     cluster = await ProcessCluster.start({
       nodes: 1,
-      flags: ['--memory', '512MiB', '--etcd-port', String(etcdPort)],
+      flags: ['--memory', '512MiB', '--backup-dir', backupDir, '--etcd-port', String(etcdPort)],
       prepare: () =>
         Promise.resolve({
           prefix: ['prlimit', `--data=${BUDGET_BYTES + STACKS_BYTES}`],
@@ -62,7 +67,10 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
     await admin.query('CREATE ROLE ann');
   });
 
-  afterAll(() => cluster.stop());
+  afterAll(async () => {
+    await cluster.stop();
+    fs.rmSync(backupDir, { recursive: true });
+  });
 
   afterEach(async () => {
     for (const client of clients) client.close();
@@ -134,6 +142,18 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
     expect(outcomes).toContain('53200');
     expect(outcomes.filter((each) => each !== 'ok' && each !== '53200')).toEqual([]);
     expect(await outcomeOf([sql])).toBe('ok');
+  });
+
+  it('refuses to restore a catalog that does not fit, but restores one of its tables', async () => {
+    await admin.query('CREATE TABLE small AS SELECT 1');
+    for (let i = 0; i < 40; i++)
+      await admin.query(
+        `CREATE TABLE t${i} (); COMMENT ON TABLE t${i} IS '${'x'.repeat(500_000)}'`,
+      );
+    await admin.query("BACKUP TO 'file:b' WITH (standalone)");
+    const whole = admin.query("RESTORE DATABASE postgres AS copy FROM 'file:b'");
+    await expect(whole).rejects.toMatchObject({ code: '53200' });
+    await admin.query("RESTORE TABLE small AS copy FROM 'file:b'");
   });
 
   it('aborts a statement that fills the heap with memory that no budget tracks', async () => {

@@ -2,7 +2,12 @@
  * BACKUP, CANCEL BACKUP, SHOW BACKUPS, SHOW BACKUP JOBS and VERIFY BACKUP. They check the user and the options, and
  * leave the work to the node's backup service, outside of any transaction of the session.
  */
-import type { BackupError, BackupRequest, Backups } from '../../../src/base/kv/backups.ts';
+import type {
+  BackupError,
+  BackupRequest,
+  Backups,
+  ReserveMemory,
+} from '../../../src/base/kv/backups.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import type { Timestamp } from '../../../src/base/timestamp.ts';
@@ -29,9 +34,10 @@ import {
   requireBackups,
   requireLocation,
 } from './backup-access.ts';
+import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
 import { insideTransactionBlock, requireNoTransactionBlock } from './block-checks.ts';
 
-type Context = BackupContext & SessionWith<'block' | 'signal' | 'notice'>;
+type Context = BackupContext & SessionWith<'block' | 'signal' | 'notice' | 'keptMemory'>;
 
 /** The error of VERIFY BACKUP names this many files. Each further one gets a warning, up to `WARNINGS_MAX`. */
 const NAMED_MAX = 20;
@@ -95,12 +101,12 @@ function* readAllowed<T>(
   ctx: Context,
   name: string,
   location: string | undefined,
-  read: (backups: Backups) => Promise<T>,
+  read: (backups: Backups, reserve: ReserveMemory) => Promise<T>,
 ): Steps<T> {
   const access = requireBackupPrivilege(ctx, name);
   requireNoTransactionBlock(ctx, name);
   if (location !== undefined) yield* requireLocation(access, location, ctx.signal);
-  const result = yield* wait(read(access.backups));
+  const result = yield* withBackupMemory(ctx, (reserve) => wait(read(access.backups, reserve)));
   requireBackupPrivilege(ctx, name);
   return result;
 }
@@ -180,8 +186,11 @@ export function* showBackups(
   { location }: ShowBackups,
   sink: ResultSink,
 ): Steps<string> {
-  const { intervals, problems } = yield* readAllowed(ctx, 'SHOW BACKUPS', location, (backups) =>
-    backups.list(location, ctx.signal),
+  const { intervals, problems } = yield* readAllowed(
+    ctx,
+    'SHOW BACKUPS',
+    location,
+    (backups, reserve) => backups.list(location, ctx.signal, reserve),
   );
   for (const { message } of problems.slice(0, NAMED_MAX)) warn(ctx, sink, message);
   sink.columns(INTERVAL_COLUMNS);
@@ -232,7 +241,10 @@ export function* verifyBackup(
     ctx,
     'VERIFY BACKUP',
     location,
-    (backups) => backups.verify(location, how),
+    (backups, reserve) => {
+      reserve(BUFFER_BYTES);
+      return backups.verify(location, { ...how, reserve });
+    },
   );
   if (count > 0) throw damageFound(named, count);
   sink.columns(VERIFY_COLUMNS);

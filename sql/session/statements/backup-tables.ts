@@ -16,6 +16,7 @@ import type { Job } from '../run/job.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { BackupOptions, requireBackups } from './backup-access.ts';
+import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
 import { columnsOf } from './backup-statements.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { ROWS_PER_OBJECT } from './session-editor.ts';
@@ -40,20 +41,26 @@ export function* showBackupTables(
   const key = new BackupOptions(NAME, options, ['key']).text('key');
   const { values: parameters, types: parameterTypes } = job.parameters;
   const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
-  const snapshot = yield* wait(backups.open(location, { asOf, key, signal: ctx.signal }));
-  try {
-    const yielder = new Yielder(execPorts(ctx));
-    const rows = yield* tableRows({
-      snapshot,
-      yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
-      closedSequenceState: () => ({ last: 0n, isCalled: false, row: new Uint8Array() }),
-    });
-    sink.columns(BACKUP_TABLE_COLUMNS);
-    for (const row of rows) yield* wait(sink.row(row));
-    return 'SHOW';
-  } finally {
-    snapshot.close();
-  }
+  return yield* withBackupMemory(ctx, function* (reserve) {
+    reserve(BUFFER_BYTES);
+    const snapshot = yield* wait(
+      backups.open(location, { asOf, key, signal: ctx.signal, reserve }),
+    );
+    try {
+      const yielder = new Yielder(execPorts(ctx));
+      const rows = yield* tableRows({
+        snapshot,
+        reserve,
+        yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
+        closedSequenceState: () => ({ last: 0n, isCalled: false, row: new Uint8Array() }),
+      });
+      sink.columns(BACKUP_TABLE_COLUMNS);
+      for (const row of rows) yield* wait(sink.row(row));
+      return 'SHOW';
+    } finally {
+      snapshot.close();
+    }
+  });
 }
 
 /** Returns the rows in the order of database, schema and name. */

@@ -21,6 +21,7 @@ import type { PreparedDescription } from '../session-api.ts';
 import { microsOfTimestamp } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { BackupOptions, requireBackups } from './backup-access.ts';
+import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
 import { insideTransactionBlock } from './block-checks.ts';
 import { runInOwnTransaction } from './schema-changes.ts';
 import { ROWS_PER_OBJECT } from './session-editor.ts';
@@ -43,12 +44,24 @@ export function describeRestore({ parsed, declaredTypes }: PreparedStatement): P
   };
 }
 
-export function* runRestore(
+export function runRestore(
+  ctx: SessionContext,
+  job: Job,
+  statement: RestoreStatement,
+  mode: RunMode,
+  scripts: RestorePorts['scripts'],
+): Steps<string> {
+  return withBackupMemory(ctx, (reserve) =>
+    restore(ctx, job, statement, mode, { scripts, reserve }),
+  );
+}
+
+function* restore(
   ctx: SessionContext,
   job: Job,
   { target, location, asOf: clause, options: given }: RestoreStatement,
   mode: RunMode,
-  scripts: RestorePorts['scripts'],
+  { scripts, reserve }: Pick<RestorePorts, 'scripts' | 'reserve'>,
 ): Steps<string> {
   const backups = requireBackups(ctx, TAG);
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
@@ -66,7 +79,10 @@ export function* runRestore(
   const { values: parameters, types: parameterTypes } = job.parameters;
   const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
 
-  const snapshot = yield* wait(backups.open(location, { asOf, key: options.text('key'), signal }));
+  reserve(BUFFER_BYTES);
+  const snapshot = yield* wait(
+    backups.open(location, { asOf, key: options.text('key'), signal, reserve }),
+  );
   try {
     ctx.effects.noteLasting('it ran RESTORE');
     const micros = microsOfTimestamp(snapshot.ts);
@@ -77,6 +93,7 @@ export function* runRestore(
       objectIds: shared.objectIds,
       scheduler: shared.env.scheduler,
       scripts,
+      reserve,
       snapshot,
       signal,
       pause: ctx.pause,

@@ -18,6 +18,7 @@ import type {
   BackupSnapshot,
   Backups,
   OpenOptions,
+  ReserveMemory,
   VerifyOptions,
   VerifyResult,
 } from '../../base/kv/backups.ts';
@@ -83,7 +84,7 @@ export class BackupService implements Backups {
   }
 
   backUp(location: string, request: BackupRequest, signal: AbortSignal): Promise<BackupResult> {
-    return this.#at(location, signal, (archive) => this.#requests.backUp(archive, request));
+    return this.#at(location, { signal }, (archive) => this.#requests.backUp(archive, request));
   }
 
   cancel(location: string, signal: AbortSignal): Promise<boolean> {
@@ -110,8 +111,8 @@ export class BackupService implements Backups {
     return jobStatuses(jobs, [...this.#scheduler.activity(), ...ofPeers.flat()]);
   }
 
-  open(location: string, { asOf, key, signal }: OpenOptions): Promise<BackupSnapshot> {
-    return this.#at(location, signal, async (archive) => {
+  open(location: string, { asOf, key, signal, reserve }: OpenOptions): Promise<BackupSnapshot> {
+    return this.#at(location, { signal, reserve }, async (archive) => {
       const job = await this.#requests.catchUp(archive.store.location, asOf, signal);
       const source = job?.source ?? (await this.#rows.source(signal, undefined));
       const chains = await listChains(archive);
@@ -129,8 +130,8 @@ export class BackupService implements Backups {
     });
   }
 
-  list(location: string, signal: AbortSignal): Promise<BackupListing> {
-    return this.#at(location, signal, async (archive) => {
+  list(location: string, signal: AbortSignal, reserve?: ReserveMemory): Promise<BackupListing> {
+    return this.#at(location, { signal, reserve }, async (archive) => {
       const { damage } = (await this.#rows.get(archive.store.location, signal)) ?? {};
       const known = new Map<string, BackupError>();
       if (damage !== undefined)
@@ -141,7 +142,7 @@ export class BackupService implements Backups {
 
   /** The outcome also goes into the job's row, so that no status shows a damaged backup as restorable. */
   verify(location: string, options: VerifyOptions): Promise<VerifyResult> {
-    return this.#at(location, options.signal, async (archive) => {
+    return this.#at(location, options, async (archive) => {
       const job = await this.#rows.get(archive.store.location, options.signal);
       const damaged = new Map<string, DamagedFile>();
       const onDamage = (error: DamagedFile): void => {
@@ -165,7 +166,7 @@ export class BackupService implements Backups {
 
   #at<T>(
     location: string,
-    signal: AbortSignal,
+    { signal, reserve }: Pick<OpenOptions, 'signal' | 'reserve'>,
     work: (archive: Archive) => Promise<T>,
   ): Promise<T> {
     return cancellable(signal, () => {
@@ -176,7 +177,7 @@ export class BackupService implements Backups {
           'Finish the upgrade of the cluster first.',
         );
       }
-      return work(archiveAt(this.#host, location, signal));
+      return work({ ...archiveAt(this.#host, location, signal), reserve });
     });
   }
 }

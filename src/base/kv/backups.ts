@@ -72,7 +72,11 @@ export interface BackupJobStatus {
   readonly problem?: BackupProblem | undefined;
 }
 
+/** Counts memory that a call keeps until its statement ends. Throws if the node does not have that much. */
+export type ReserveMemory = (bytes: number) => void;
+
 export interface OpenOptions {
+  readonly reserve?: ReserveMemory | undefined;
   /** The time to restore. Defaults to the newest restorable point. */
   readonly asOf: Timestamp | undefined;
   /** The name of a configured key. Defaults to the name with which the backup was taken. */
@@ -149,6 +153,7 @@ export interface BackupListing {
 }
 
 export interface VerifyOptions {
+  readonly reserve?: ReserveMemory | undefined;
   readonly isDeep: boolean;
   readonly key: string | undefined;
   readonly signal: AbortSignal;
@@ -170,7 +175,7 @@ export interface Backups {
   backUp(location: string, request: BackupRequest, signal: AbortSignal): Promise<BackupResult>;
   /** Ends the location's job and releases its protection. Returns false if there is none. */
   cancel(location: string, signal: AbortSignal): Promise<boolean>;
-  list(location: string, signal: AbortSignal): Promise<BackupListing>;
+  list(location: string, signal: AbortSignal, reserve?: ReserveMemory): Promise<BackupListing>;
   verify(location: string, options: VerifyOptions): Promise<VerifyResult>;
   /** Tells the listener when this node waits for the location's failing store. The result removes the listener. */
   onRetry?(location: string, listener: (reason: string) => void): () => void;

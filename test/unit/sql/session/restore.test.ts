@@ -1,6 +1,7 @@
 /** RESTORE under failures, into a new cluster, and from unusual backups. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
+import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { BuildLock } from '../../../../sql/objects/table/indexes/index-build.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
@@ -266,6 +267,26 @@ it('repairs the checks that an older release left with a former name of their ta
   const definition =
     "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 't'::regclass";
   expect(await linesOf(session, definition)).toEqual(['CHECK ((n > 0))']);
+});
+
+it('counts the catalog of a backup against the memory of the node', async () => {
+  const comment = `'${'x'.repeat(1 << 20)}'`;
+  const { kv, time } = makeHarness();
+  const memory = new NodeMemory(20 << 20);
+  const session = await harnessOver(kv, time, memory).open();
+  await linesOf(
+    session,
+    `CREATE TABLE t (); CREATE TABLE big (); COMMENT ON TABLE big IS ${comment}`,
+  );
+  await linesOf(session, "BACKUP TO 'file:b'");
+  const full = { sqlState: '53200', detail: expect.stringContaining('backup') as string };
+  for (const target of ['DATABASE postgres AS d', 'TABLE big AS copy'])
+    await expect(linesOf(session, `RESTORE ${target} FROM 'file:b'`)).rejects.toMatchObject(full);
+  await linesOf(session, "RESTORE TABLE t AS copy FROM 'file:b'");
+  expect(memory.heldBytes).toBe(0);
+  memory.take(8 << 20);
+  for (const sql of ["VERIFY BACKUP 'file:b'", "SHOW BACKUP TABLES IN 'file:b'"])
+    await expect(linesOf(session, sql)).rejects.toMatchObject(full);
 });
 
 it('raises the clock above the backup, unless that is far in the future', async () => {
