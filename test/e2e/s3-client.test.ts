@@ -1,5 +1,5 @@
 /** Tests retries, proxies, addressing and credential sources of the S3 store, against mocks on the loopback address. */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import type http from 'node:http';
@@ -54,10 +54,25 @@ function answerAsAws(
   const action = new URLSearchParams(body).get('Action');
   aws.paths.push(action ?? url);
   if (aws.isDown) return response.writeHead(500).end();
+  if (body.includes('WebIdentityToken=expired')) {
+    const error =
+      '<Error><Code>ExpiredTokenException</Code><Message>The token is old.</Message></Error>';
+    return response.writeHead(400).end(`<ErrorResponse>${error}</ErrorResponse>`);
+  }
   if (method === 'PUT') return response.end('metadata-token');
   if (url.endsWith('/security-credentials/')) return response.end('role');
   const Expiration = new Date(Date.now() + HOUR_MS).toISOString();
   const fields = { AccessKeyId: `ROLE${++aws.issued}`, SecretAccessKey: 'secret', Expiration };
+  if (url.startsWith('/federation/credentials?')) {
+    const keys = {
+      accessKeyId: fields.AccessKeyId,
+      secretAccessKey: 'secret',
+      sessionToken: 'session',
+    };
+    return response.end(
+      JSON.stringify({ roleCredentials: { ...keys, expiration: Date.parse(Expiration) } }),
+    );
+  }
   if (action === null) return response.end(JSON.stringify({ ...fields, Token: 'session' }));
   const xml = Object.entries({ ...fields, SessionToken: 'session' }).map(
     ([name, value]) => `<${name}>${value}</${name}>`,
@@ -317,6 +332,22 @@ describe('credentials of the AWS SDK', () => {
         return {};
       },
     ],
+    [
+      '/federation/credentials?role_name=backup&account_id=1',
+      () => {
+        fileWith(
+          'config',
+          `[default]\nsso_start_url = ${aws.origin}\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = backup`,
+        );
+        fs.mkdirSync(path.join(dir, '.aws/sso/cache'), { recursive: true });
+        const token = { accessToken: 'sso', expiresAt: new Date(Date.now() + 8 * HOUR_MS) };
+        fileWith(
+          `.aws/sso/cache/${createHash('sha1').update(aws.origin).digest('hex')}.json`,
+          JSON.stringify(token),
+        );
+        return { HOME: dir };
+      },
+    ],
     ['/container', () => ({ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${aws.origin}/container` })],
     ['/latest/meta-data/iam/security-credentials/role', () => ({})],
   ] as const)('come from %s, and are renewed before they expire', async ([source, configure]) => {
@@ -343,6 +374,13 @@ describe('credentials of the AWS SDK', () => {
     await until('many attempts', () => aws.paths.length > 30);
     aws.isDown = false;
     expect(await late).toBe('ROLE2');
+  });
+
+  it('report why STS has refused them, and are not replaced by the role of the instance', async () => {
+    stubEnv(webIdentity());
+    fileWith('token', 'expired');
+    await expect(keyOf(awsStore())).rejects.toThrow('The token is old.');
+    expect(aws.issued).toBe(0);
   });
 
   it('use the proxy for STS, but not for a metadata service', async () => {
