@@ -11,7 +11,7 @@
  *
  * The owner limits the tail's size with `trimIndex` and `compact`.
  */
-import { assert } from '../../src/base/assert.ts';
+import { assert, must } from '../../src/base/assert.ts';
 import type { Entry } from './messages.ts';
 
 /** Memory overhead charged per entry, so that a limit in bytes also limits the number of small entries. */
@@ -25,7 +25,8 @@ export class RaftLog {
   #boundaryIndex: number;
   #boundaryTerm: number;
   #entries: Entry[];
-  #bytes = 0;
+  /** Running totals of the entries' sizes. The first belongs to the boundary, and one follows for each entry. */
+  readonly #totals = [0];
   /** Highest index that is durable on this node. */
   #persisted: number;
   /** Highest index that is known to be committed. */
@@ -37,7 +38,7 @@ export class RaftLog {
     this.#entries = [...entries];
     entries.forEach((entry, i) => {
       assert(entry.index === boundary.index + 1 + i, 'recovered entries are not contiguous');
-      this.#bytes += entryBytes(entry);
+      this.#totals.push(this.#totalAt(entry.index - 1) + entryBytes(entry));
     });
     this.#persisted = this.lastIndex;
     this.#committed = boundary.index;
@@ -88,15 +89,15 @@ export class RaftLog {
     );
     this.#entries.push(entry);
     const bytes = entryBytes(entry);
-    this.#bytes += bytes;
+    this.#totals.push(this.#totalAt(entry.index - 1) + bytes);
     return bytes;
   }
 
   /** Removes the entry at index `from` and all later entries. */
   truncateFrom(from: number): void {
     assert(from > this.#committed, 'RAFT-4: cannot truncate a committed entry');
-    const removed = this.#entries.splice(from - this.#boundaryIndex - 1);
-    for (const entry of removed) this.#bytes -= entryBytes(entry);
+    this.#entries.splice(from - this.#boundaryIndex - 1);
+    this.#totals.length = this.#entries.length + 1;
     this.#persisted = Math.min(this.#persisted, from - 1);
   }
 
@@ -121,12 +122,18 @@ export class RaftLog {
   /** Advances the commit index to `index`, and returns the total size of the newly committed entries. */
   commitTo(index: number): number {
     assert(index <= this.lastIndex, 'RAFT-4: commit index is past the end of the log');
-    let bytes = 0;
-    for (; this.#committed < index; this.#committed++) {
-      const entry = this.#entries[this.#committed - this.#boundaryIndex];
-      if (entry !== undefined) bytes += entryBytes(entry);
-    }
-    return bytes;
+    const from = this.#committed;
+    this.#committed = Math.max(from, index);
+    return this.bytesBetween(from, this.#committed);
+  }
+
+  /** Returns the total size of the entries after `after`, up to and including `to`. */
+  bytesBetween(after: number, to: number): number {
+    return this.#totalAt(to) - this.#totalAt(after);
+  }
+
+  #totalAt(index: number): number {
+    return must(this.#totals[index - this.#boundaryIndex]);
   }
 
   /**
@@ -152,8 +159,8 @@ export class RaftLog {
     assert(index <= this.#persisted, 'cannot compact entries that are not persisted');
     const term = this.termAt(index);
     assert(term !== undefined, 'cannot compact past the end of the log');
-    const removed = this.#entries.splice(0, index - this.#boundaryIndex);
-    for (const entry of removed) this.#bytes -= entryBytes(entry);
+    this.#entries.splice(0, index - this.#boundaryIndex);
+    this.#totals.splice(0, index - this.#boundaryIndex);
     this.#boundaryIndex = index;
     this.#boundaryTerm = term;
   }
@@ -166,10 +173,11 @@ export class RaftLog {
    */
   trimIndex(bytesMax: number, limit: number): number {
     let index = this.#boundaryIndex;
-    if (this.#bytes <= bytesMax) return index;
+    const bytes = this.bytesBetween(index, this.lastIndex);
+    if (bytes <= bytesMax) return index;
     const end = Math.min(limit, this.#persisted);
     if ((end - index) * 4 < this.#entries.length) return index;
-    let excess = this.#bytes - bytesMax * 0.75;
+    let excess = bytes - bytesMax * 0.75;
     while (excess > 0 && index < end) {
       const entry = this.#entries[index - this.#boundaryIndex];
       if (entry !== undefined) excess -= entryBytes(entry);

@@ -122,6 +122,17 @@ export class RaftNode {
   get commitIndex(): number {
     return this.#log.commitIndex;
   }
+  /**
+   * The size of the entries that stay in memory until this node has persisted or applied them. Entries that only wait
+   * for their commit are not included, because that may take further entries.
+   */
+  get backlogBytes(): number {
+    const { commitIndex, persistedIndex, lastIndex } = this.#log;
+    return (
+      this.#log.bytesBetween(this.#applied, commitIndex) +
+      this.#log.bytesBetween(Math.max(commitIndex, persistedIndex), lastIndex)
+    );
+  }
   get lastIndex(): number {
     return this.#log.lastIndex;
   }

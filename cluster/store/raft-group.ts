@@ -74,6 +74,8 @@ export interface GroupPorts {
   readonly isVotingMember: () => boolean;
   /** Returns whether this node's checkpoints have fallen so far behind that it must not take more entries. */
   readonly isOverfull: () => boolean;
+  /** Returns whether the backlogs of all ranges together exceed the memory for Raft entries. */
+  readonly isBacklogged: () => boolean;
 }
 
 export interface GroupOptions extends RaftOptions {
@@ -234,16 +236,25 @@ export class RaftGroup {
     // The replica may have started to campaign before it learned that it must not lead.
     if (makesLeader(message) && !this.#mayLead()) return;
     if (isCandidacy(message) && !this.#ports.isVotingMember()) return;
-    // A majority commits without waiting for a slow follower, whose memtable would grow without limit. To Raft this is
-    // a lost message, and the leader sends the entries again after a heartbeat.
-    if (message.kind === 'append' && message.entries.length > 0 && this.#ports.isOverfull()) {
-      reached('raft: a follower with a full memtable ignored entries');
+    // A majority commits without waiting for a slow follower, whose memory would grow without limit. To Raft this is a
+    // lost message, and the leader sends the entries again after a heartbeat.
+    if (message.kind === 'append' && message.entries.length > 0 && this.#lacksRoom()) {
+      reached('raft: a follower without room ignored entries');
       return;
     }
     // Replies to the last ordinary heartbeats can arrive after the range has quiesced, and must not wake it.
     if (message.kind !== 'heartbeatReply' || message.abstains === true) this.wake();
     this.#setNow();
     this.#raft.step(message);
+  }
+
+  /**
+   * A range within its share always takes entries, because the backlog of another range may be waiting for it in a
+   * merge.
+   */
+  #lacksRoom(): boolean {
+    if (this.#ports.isOverfull()) return true;
+    return this.#raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged();
   }
 
   /**

@@ -115,7 +115,7 @@ export class Store {
   readonly unappliedSplits: UnappliedSplits;
   readonly #ports: StorePorts;
   readonly #host: ReplicaHost;
-  readonly #options: GroupOptions;
+  readonly #options: StoreOptions;
   readonly #groups = new Map<RangeId, RaftGroup>();
   readonly #finder = new RangeFinder<RaftGroup>();
   /** Groups to visit in the next round of the Ready loop, without duplicates. */
@@ -558,11 +558,18 @@ export class Store {
       onFatal,
       isVotingMember,
       isOverfull: () => this.#ports.mvcc.isOverfull(),
+      isBacklogged: () => this.#backlogBytes() > this.#options.tailsBytesMax,
       schedule: (group) => this.#schedule(group),
       onSplit: (right) => this.#addGroup(right, false),
       takeOver: (right) => this.departures.takeOver(right),
       onMerged: (right, into) => this.departures.onMerged(right.rangeId, into.state.descriptor),
     };
+  }
+
+  #backlogBytes(): number {
+    let bytes = 0;
+    for (const group of this.#groups.values()) bytes += group.raft.backlogBytes;
+    return bytes;
   }
 
   /* ---------- the Ready loop ---------- */
@@ -663,7 +670,7 @@ export class Store {
  * Returns options whose `tailBytesMax` shrinks as the number of ranges grows, so that all log tails fit in
  * `tailsBytesMax`.
  */
-function withSharedTails(options: StoreOptions, ranges: { readonly size: number }): GroupOptions {
+function withSharedTails(options: StoreOptions, ranges: { readonly size: number }): StoreOptions {
   const { tailBytesMax, tailsBytesMax } = options;
   return {
     ...options,

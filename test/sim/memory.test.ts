@@ -118,3 +118,33 @@ it('a follower with slow checkpoints falls behind instead of filling its memory'
   await world.run(10_000);
   for (let i = 0; i < count; i++) expect(mvcc.newest(keyIn(0, i))).toBeDefined();
 });
+
+it('a follower that cannot apply entries falls behind instead of keeping them in memory', async () => {
+  const tailsBytes = 40_000;
+  const setting = await Setting.start(14, { raftTailsBytes: tailsBytes });
+  const { world, cluster } = setting;
+  await world.run(1000);
+  const kv = must(cluster.kv(setting.leader));
+  const { store, mvcc } = must(cluster.at(setting.others[0]).node);
+  const { replica, raft } = must([...store.groups()][0]);
+  const apply = replica.apply.bind(replica);
+  let resume = (): void => undefined;
+  const resumed = new Promise<void>((resolve) => (resume = resolve));
+  replica.apply = (...args) => resumed.then(() => apply(...args));
+  const { signal } = new AbortController();
+  const count = 200;
+  for (let i = 0; i < count; i++) {
+    const txn = kv.begin({ txnMaxBytes: 1 << 20, signal });
+    await world.settle(Promise.resolve(txn.put(keyIn(0, i), VALUE, undefined)));
+    await world.settle(Promise.resolve(txn.commit()));
+  }
+  const keptBytes = raft
+    .entriesAfter(raft.firstIndex - 1)
+    .reduce((sum, { data }) => sum + data.length, 0);
+  expect(keptBytes).toBeGreaterThan(tailsBytes / 2);
+  expect(keptBytes).toBeLessThan(1.2 * tailsBytes);
+
+  resume();
+  await world.run(10_000);
+  for (let i = 0; i < count; i++) expect(mvcc.newest(keyIn(0, i))).toBeDefined();
+});

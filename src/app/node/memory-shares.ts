@@ -34,7 +34,10 @@ export interface MemoryShares {
   readonly writeBufferBytes: number;
   /** Recent log entries that one range keeps in memory for lagging followers. Older entries are read from disk. */
   readonly raftTailBytes: number;
-  /** Limit on the in-memory log tails of all ranges together. Each range gets an equal share. */
+  /**
+   * Limit on the in-memory log tails of all ranges together. Each range gets an equal share. A follower may exceed its
+   * share with entries that it has yet to persist or apply, until those of all ranges reach this limit.
+   */
   readonly raftTailsBytes: number;
   /** Limit on a range's uncommitted proposals. They stay in memory even beyond `raftTailBytes`. */
   readonly raftUncommittedBytes: number;

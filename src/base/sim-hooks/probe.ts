@@ -83,7 +83,7 @@ export const PROBES = [
   'prepare: waited for a schema change',
   'quiescence: a heartbeat session ended',
   'quiescence: the heartbeats of the leader stopped',
-  'raft: a follower with a full memtable ignored entries',
+  'raft: a follower without room ignored entries',
   'read: served by a follower at a closed timestamp',
   'read: the reply served as the gather',
   'read: waited for the read ceiling to rise',

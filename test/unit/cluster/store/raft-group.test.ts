@@ -86,6 +86,7 @@ async function restart(
       onMerged: () => undefined,
       isVotingMember,
       isOverfull,
+      isBacklogged: () => false,
     },
     host,
     { state, log: ranges.get(state.rangeId), ticks: 0 },
