@@ -6,7 +6,9 @@ import { randomInt } from 'node:crypto';
 import process from 'node:process';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { SEED_MAX } from '../../src/app/console/replay.ts';
-import { simulate } from '../../src/app/sim/simulation.ts';
+import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
+import { drawWorkloads, simulate } from '../../src/app/sim/simulation.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
 import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
 import { RULES } from '../../src/base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
@@ -15,7 +17,7 @@ import { THEMES } from '../sql-checker/generator.ts';
 import { checkProcesses } from '../sql-checker/processes.ts';
 import { checkSimulated } from '../sql-checker/simulated.ts';
 
-type Part = 'sql' | 'simulator' | 'postgres';
+type Part = 'sql' | 'simulator' | 'services' | 'postgres';
 
 interface Flags {
   readonly minutes: number;
@@ -26,6 +28,7 @@ interface Flags {
 }
 
 const SIMULATOR_MINUTES = 0.5;
+const SERVICE_WORKLOADS = ['coord', 'etcd', 'slots', 'subscription'];
 const PROCESS_ROUNDS = 500;
 
 function positive(max: number): (text: string) => number {
@@ -41,8 +44,9 @@ const flags = new Command('npm run soak --')
   .addOption(
     new Option(
       '--only <part>',
-      'run one part; "postgres" is the SQL checker with real processes',
-    ).choices(['sql', 'simulator', 'postgres']),
+      'run one part; "services" is the simulator with backups, coordination and replication in every seed, and ' +
+        '"postgres" is the SQL checker with real processes',
+    ).choices(['sql', 'simulator', 'services', 'postgres']),
   )
   .option('--seed <n>', 'run only this seed', (text) => Math.ceil(positive(SEED_MAX)(text)))
   .addOption(
@@ -63,13 +67,21 @@ const { theme, break: broken } = flags;
 const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>>> = {
   sql: (seed) => checkSimulated({ seed, theme, broken }, coverage),
   postgres: (seed) => checkProcesses({ seed, theme, rounds: PROCESS_ROUNDS }, coverage),
-  async simulator(seed) {
-    const { failure, setting, story } = await withBroken(broken, () =>
-      simulate({ seed, minutes: SIMULATOR_MINUTES }),
-    );
-    return failure && [setting, ...story, failure].join('\n');
+  simulator: (seed) => runSimulator({ seed }),
+  services(seed) {
+    const drawn = drawWorkloads(seededRandom(seed + 1), seed, SERVICE_WORKLOADS);
+    return runSimulator({ seed, workloads: drawn, hasBackups: true, hasFeeds: true });
   },
 };
+
+async function runSimulator(
+  options: Omit<SimulationOptions, 'minutes'>,
+): Promise<string | undefined> {
+  const { failure, setting, story } = await withBroken(broken, () =>
+    simulate({ ...options, minutes: SIMULATOR_MINUTES }),
+  );
+  return failure && [setting, ...story, failure].join('\n');
+}
 
 function commandOf(part: Part, seed: number): string {
   const rule = broken === undefined ? '' : ` --break '${broken}'`;
@@ -91,7 +103,8 @@ async function runSeed(part: Part, seed: number): Promise<boolean> {
 }
 
 async function soak(): Promise<boolean> {
-  const parts: readonly Part[] = flags.only === undefined ? ['sql', 'simulator'] : [flags.only];
+  const parts: readonly Part[] =
+    flags.only === undefined ? ['sql', 'simulator', 'services'] : [flags.only];
   if (flags.seed !== undefined) {
     for (const part of parts) if (!(await runSeed(part, flags.seed))) return false;
     return true;
@@ -108,7 +121,8 @@ async function soak(): Promise<boolean> {
   console.log(
     `\nno violation; seeds: ${spent.map(({ part, seeds }) => `${part} ${seeds}`).join(', ')}`,
   );
-  if (flags.only !== 'simulator') console.log(`SQL checker: ${coverage.toString()}`);
+  if (parts.includes('sql') || parts.includes('postgres'))
+    console.log(`SQL checker: ${coverage.toString()}`);
   if (parts.includes('sql') && theme === undefined)
     console.log(`never used: ${coverage.missing().join('; ') || 'nothing'}`);
   return true;

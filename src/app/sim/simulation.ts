@@ -607,11 +607,16 @@ function drawRowLocks({ seed, workloads, rowLocks }: SimulationOptions): Partial
   return hasFew ? { rowLocks: fewRowLocks(seed) } : {};
 }
 
-export function drawWorkloads(random: Random, seed: number): Workload[] {
+export function drawWorkloads(
+  random: Random,
+  seed: number,
+  required: readonly string[] = [],
+): Workload[] {
   const names = Object.keys(WORKLOADS).filter((name) => !OPTIONAL_WORKLOADS.has(name));
   const chosen = new Set(Array.from({ length: random.int(1, 3) }, () => pick(random, names)));
   // Use a separate random stream, so that seeds which choose none of these workloads keep their traces.
   const later = seededRandom(seed);
   for (const [name, share] of OPTIONAL_WORKLOADS) if (later.next() < share) chosen.add(name);
+  for (const name of required) chosen.add(name);
   return [...chosen].flatMap((name) => WORKLOADS[name]?.() ?? []);
 }
