@@ -3,7 +3,7 @@
  * budget. So large responses leave room for small calls, and all calls leave room for SQL. While SQL fills the budget,
  * small calls borrow from its reserve, together as one ordinary role.
  */
-import type { Clock, Scheduler } from '../../../src/base/env/env.ts';
+import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { Loan } from '../../exec/memory-reserve.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 
@@ -64,9 +64,12 @@ export class MemoryPool {
   }
 }
 
-interface Timing {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly scheduler: Pick<Scheduler, 'after'>;
+export interface TimePorts {
+  readonly clock: { monotonicMs(): number };
+  readonly scheduler: {
+    after(delayMs: number, fn: () => void): Timer;
+    defer(fn: () => void): void;
+  };
 }
 
 interface MemoryWaiter {
@@ -88,7 +91,7 @@ export class KeyMemory {
   /** Measures the output again. Until then, output that has left the node is still charged. */
   measureOutput: () => void = () => undefined;
   readonly #reads: MemoryPool;
-  readonly #ports: Timing;
+  readonly #ports: TimePorts;
   /** The deadline of each waiter, in order of arrival. */
   readonly #waiters = new Map<MemoryWaiter, number>();
   readonly #queuedReads = new Set<{ readonly bytes: number; start(charged: number): void }>();
@@ -98,7 +101,7 @@ export class KeyMemory {
   #outputBytes = 0;
   #chargedOutputBytes = 0;
 
-  constructor(node: NodeMemory, ports: Timing) {
+  constructor(node: NodeMemory, ports: TimePorts) {
     const total = { bytes: 0 };
     this.budgetBytes = node.bytesMax;
     this.largeBytesMax = node.bytesMax * LARGE_FRACTION;
