@@ -2,9 +2,8 @@
  * Validates the JSON of manifests and file lists. A checksum shows only that a file is as it was written, and the
  * writer may have been another program. Unknown fields are allowed, because a later release may add some.
  */
-import { isObjectName } from '../../src/base/kv/backup-location.ts';
 import type { Body, FileEntry, Header } from './manifest.ts';
-import { parseManifestName } from './names.ts';
+import { parseDataName, parseManifestName } from './names.ts';
 
 /** A data file ends at a few megabytes plus one row, and is read into one buffer. */
 const FILE_BYTES_MAX = 2 ** 31 - 1;
@@ -45,7 +44,8 @@ export function isFileList(value: unknown): value is readonly FileEntry[] {
 
 function isFile(value: unknown): boolean {
   const { name, blocks } = fieldsOf(value);
-  if (typeof name !== 'string' || !isObjectName(name) || !Array.isArray(blocks)) return false;
+  if (typeof name !== 'string' || parseDataName(name) === undefined) return false;
+  if (!Array.isArray(blocks)) return false;
   let fileBytes = 0;
   for (const block of blocks) {
     const { start, end, sha256, storedBytes, rawBytes } = fieldsOf(block);
