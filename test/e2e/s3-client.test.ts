@@ -299,12 +299,18 @@ describe('credentials of the AWS SDK', () => {
     AWS_ROLE_ARN: 'arn:aws:iam::1:role/backup',
   });
 
-  it('are not used by default', async () => {
-    stubEnv({ AWS_ACCESS_KEY_ID: 'ENV', AWS_SECRET_ACCESS_KEY: 'secret' });
-    expect(() => portsOf({ backupS3Credentials: undefined }).open(LOCATION)).toThrow(
-      'started without',
-    );
-    expect([await keyOf(portsOf().open(LOCATION)), aws.paths]).toEqual(['FILE', []]);
+  it('are not used by default, except for the keys in the environment if there is no file', async () => {
+    const withoutFile = (): ObjectStore =>
+      portsOf({ backupS3Credentials: undefined }).open(LOCATION);
+    fileWith('credentials', `[default]\n${keysOf('PROFILE')}`);
+    stubEnv({ ...webIdentity(), AWS_ACCESS_KEY_ID: 'ENV' });
+    expect(withoutFile).toThrow('AWS_SECRET_ACCESS_KEY is not set');
+    stubEnv({ AWS_SECRET_ACCESS_KEY: 'secret', AWS_SESSION_TOKEN: 'two\nlines' });
+    expect(withoutFile).toThrow(/AWS_SESSION_TOKEN has a character that is not printable ASCII$/);
+    stubEnv({ AWS_SESSION_TOKEN: 'session' });
+    expect(await keyOf(withoutFile())).toBe('ENV');
+    expect(s3.requests[0]?.headers['x-amz-security-token']).toBe('session');
+    expect(await keyOf(portsOf().open(LOCATION))).toBe('FILE');
     expect([await keyOf(awsStore()), aws.paths]).toEqual(['ENV', []]);
   });
 

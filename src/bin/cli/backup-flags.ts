@@ -1,6 +1,6 @@
 /**
- * The node flags that say where backups may be kept and which keys encrypt them. Secrets are given only as files, so
- * they appear neither in the list of processes nor in `node.json`. Errors do not quote a value that may be a secret.
+ * The node flags that say where backups may be kept and which keys encrypt them. No flag has a secret as its value, so
+ * secrets appear neither in the list of processes nor in `node.json`. Errors do not quote a value that may be a secret.
  */
 import path from 'node:path';
 import type { BackupSettings } from '../../app/node/config.ts';
@@ -29,7 +29,8 @@ export const BACKUP_STORE_FLAGS = {
     value: 'file|off',
     description:
       'File with `aws_access_key_id`, `aws_secret_access_key` and optionally `aws_session_token`, in the format of an ' +
-      'AWS credentials file. It is reread for each request.',
+      'AWS credentials file. It is reread for each request. Without it, the node uses the environment variables ' +
+      '`AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN`.',
     shownDefault: 'off',
   },
   'backup-s3-credential-source': {

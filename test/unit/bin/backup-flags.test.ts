@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { checkBackupSettings } from '../../../src/app/host/stores/check-settings.ts';
 import { NodeBackupPorts } from '../../../src/app/host/stores/node-backup-ports.ts';
 import { parseCredentials } from '../../../src/app/host/stores/secret-files.ts';
@@ -109,6 +109,7 @@ it.each([
   ['s3://bucket', {}, '--backup-s3-endpoint'],
   ['s3://bucket', { backupS3Endpoint: 'http://127.0.0.1:1' }, '--backup-s3-credentials'],
 ])('have no default for %s', (location, settings, flag) => {
+  vi.stubEnv('AWS_ACCESS_KEY_ID', undefined);
   const error = { code: 'not_configured', message: expect.stringContaining(flag) };
   expect(() => new NodeBackupPorts(settings, dir).open(location)).toThrow(
     expect.objectContaining(error),

@@ -17,6 +17,7 @@ import type { CredentialSource, S3Timeouts } from './s3-client.ts';
 import { S3Client, TIMEOUTS } from './s3-client.ts';
 import { S3Retries } from './s3-retries.ts';
 import { S3Store } from './s3-store.ts';
+import type { S3Credentials } from './secret-files.ts';
 import { parseCertificates, parseCredentials, parseKey, readSecretFile } from './secret-files.ts';
 import { Slots } from '../../../base/slots.ts';
 
@@ -46,27 +47,21 @@ export class NodeBackupPorts implements BackupPorts {
 
   open(text: string, isPatient: () => boolean = () => false): ObjectStore {
     const location = parseBackupLocation(text);
-    const required = (value: string | undefined, flag: string, hintEnd = ''): string => {
+    const required = (value: string | undefined, flag: string): string => {
       if (value !== undefined) return value;
       throw new BackupError(
         'not_configured',
         `cannot use "${location.canonical}": the node was started without ${flag}`,
-        `Start every node with ${flag}${hintEnd}.`,
+        `Start every node with ${flag}.`,
       );
     };
-    const { backupDir, backupS3Endpoint, backupS3Credentials } = this.#settings;
+    const { backupDir, backupS3Endpoint } = this.#settings;
     if (location.kind === 'file') {
       const directory = new BackupDirectory(required(backupDir, '--backup-dir'), this.#dataDir);
       return new DirectoryStore(location, directory, this.#directoryQueue);
     }
     const endpoint = required(backupS3Endpoint, '--backup-s3-endpoint');
-    const usesAws = this.#settings.backupS3CredentialSource === 'aws';
-    const other =
-      ', or with --backup-s3-credential-source aws to use its environment, AWS profile or role';
-    const file = usesAws
-      ? undefined
-      : required(backupS3Credentials, '--backup-s3-credentials', other);
-    const client = (this.#s3 ??= this.#newS3Client(endpoint, file));
+    const client = (this.#s3 ??= this.#newS3Client(endpoint, location.canonical));
     return new S3Store(
       location,
       client,
@@ -74,24 +69,28 @@ export class NodeBackupPorts implements BackupPorts {
     );
   }
 
-  /** Without a file, the credentials come from the AWS SDK. */
-  #newS3Client(endpoint: string, file: string | undefined): S3Client {
+  #newS3Client(endpoint: string, location: string): S3Client {
     const { backupS3Region: region = DEFAULT_S3_REGION, backupS3Ca: ca } = this.#settings;
     const routes = new HttpRoutes(this.#settings.backupS3Proxy);
-    const timeouts = this.#timeouts;
-    const credentials: CredentialSource =
-      file === undefined
-        ? new AwsCredentials(routes, timeouts.idleMs)
-        : { get: () => this.#read('--backup-s3-credentials', file, parseCredentials) };
     return new S3Client({
       endpoint,
       region,
       isVirtualHosted: this.#settings.backupS3Addressing === 'virtual',
       routes,
-      credentials,
+      credentials: this.#credentialSource(routes, location),
       ca: async () => (ca === undefined ? ca : this.#read('--backup-s3-ca', ca, parseCertificates)),
-      timeouts,
+      timeouts: this.#timeouts,
     });
+  }
+
+  /** `location` is for the error message. */
+  #credentialSource(routes: HttpRoutes, location: string): CredentialSource {
+    const { backupS3CredentialSource: source, backupS3Credentials: file } = this.#settings;
+    if (source === 'aws') return new AwsCredentials(routes, this.#timeouts.idleMs);
+    if (file !== undefined)
+      return { get: () => this.#read('--backup-s3-credentials', file, parseCredentials) };
+    const credentials = environmentCredentials(location);
+    return { get: () => Promise.resolve(credentials) };
   }
 
   async key(name: string): Promise<Uint8Array> {
@@ -127,6 +126,28 @@ export class NodeBackupPorts implements BackupPorts {
     if (plain.length !== sizeBytes) throw new Error('unexpected size after decompression');
     return plain;
   }
+}
+
+function environmentCredentials(location: string): S3Credentials {
+  const unusable = (reason: string): BackupError =>
+    new BackupError(
+      'not_configured',
+      `cannot use "${location}": the node was started without --backup-s3-credentials, and ${reason}`,
+      'Start every node with --backup-s3-credentials, with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in its environment, or with --backup-s3-credential-source aws to use an AWS profile or role.',
+    );
+  const valueOf = (name: string, isRequired = true): string => {
+    const value = process.env[name]?.trim() ?? '';
+    if (value === '' && isRequired) throw unusable(`${name} is not set`);
+    // The error of an invalid header would quote the secret.
+    if (/[^ -~]/.test(value)) throw unusable(`${name} has a character that is not printable ASCII`);
+    return value;
+  };
+  const keys = {
+    accessKeyId: valueOf('AWS_ACCESS_KEY_ID'),
+    secretAccessKey: valueOf('AWS_SECRET_ACCESS_KEY'),
+  };
+  const sessionToken = valueOf('AWS_SESSION_TOKEN', false);
+  return sessionToken === '' ? keys : { ...keys, sessionToken };
 }
 
 function chunkFor(sizeBytes: number): number {

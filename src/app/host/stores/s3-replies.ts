@@ -187,7 +187,7 @@ function failureOf(status: number, { code, message, region }: S3ErrorFields): S3
   }
   if (WRONG_CREDENTIALS.test(code)) {
     const hint =
-      'Correct the file of --backup-s3-credentials, or the credentials that the AWS SDK finds. The node rereads files without a restart.';
+      'Correct the file of --backup-s3-credentials, or else the AWS variables, profile or role. The node rereads files without a restart.';
     return failure('store_denied', 'the server rejected the credentials', hint);
   }
   if (status === 507 || FULL.test(code)) {
