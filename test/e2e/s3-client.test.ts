@@ -159,9 +159,23 @@ describe('retries', () => {
     ).rejects.toThrow(/\(ECONNREFUSED\)$/);
   });
 
-  it.for([206, 200])(
-    'resume a download with status %i, unless the object has changed',
-    async (status) => {
+  it('wait for a new endpoint that resets its connections', async () => {
+    s3.intercept = ({ socket }) => s3.requests.length < 10 && socket.destroy().destroyed;
+    expect(
+      await put(
+        portsOf().open(LOCATION, () => true),
+        'a',
+      ),
+    ).toBe(true);
+  });
+
+  it.for([
+    [206, 'etag'],
+    [200, 'etag'],
+    [206, 'last-modified'],
+  ] as const)(
+    'resume a download with status %i, unless the %s has changed',
+    async ([status, header]) => {
       const versions = [randomBytes(1000), randomBytes(1000)];
       const firsts: number[] = [];
       s3.intercept = ({ headers, socket }, response) => {
@@ -172,7 +186,7 @@ describe('retries', () => {
           status === 200 ? versions[version]! : versions[version]!.subarray(first, last + 1);
         const range = `bytes ${first}-${last}/1000`;
         response.writeHead(status, {
-          etag: `"${version}"`,
+          [header]: `"${version}"`,
           'content-length': part.length,
           'content-range': range,
         });

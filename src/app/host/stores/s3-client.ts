@@ -145,7 +145,8 @@ export class S3Client {
         'If the server uses a private certificate authority, name it with --backup-s3-ca.';
       return new S3Failure('store_unavailable', `the server is not trusted: ${message}`, hint);
     }
-    const retry = this.#hasAnswered ? 'patiently' : 'briefly';
+    // A load balancer without a healthy server accepts connections, and then resets them.
+    const retry = this.#hasAnswered || errno === 'ECONNRESET' ? 'patiently' : 'briefly';
     if (error instanceof TunnelRefused)
       return new S3Failure(
         'store_unavailable',

@@ -12,8 +12,8 @@ export class S3Download {
   readonly #length: number;
   #parts: Buffer[] = [];
   #doneBytes = 0;
-  /** The ETag of the object from which the parts came. */
-  #etag: string | undefined;
+  /** Identifies the object from which the parts came. */
+  #version: string | undefined;
 
   constructor(
     client: S3Client,
@@ -64,7 +64,7 @@ export class S3Download {
   }
 
   #keep(partial: HttpResponse, offset: number, length: number): void {
-    const { status, headers, body } = partial;
+    const { status, body } = partial;
     const { first, size } = rangeOf(partial);
     if (status !== 200 && first !== offset) return;
     if (this.#isReplaced(partial)) {
@@ -80,17 +80,24 @@ export class S3Download {
     // The body is a view of a buffer for the whole range.
     this.#parts.push(Buffer.from(kept));
     this.#doneBytes += kept.length;
-    this.#etag = headers.etag;
+    this.#version = versionOf(partial);
   }
 
-  #isReplaced({ status, headers }: HttpResponse): boolean {
-    return this.#doneBytes > 0 && (status === 416 || headers.etag !== this.#etag);
+  #isReplaced(reply: HttpResponse): boolean {
+    return this.#doneBytes > 0 && (reply.status === 416 || versionOf(reply) !== this.#version);
   }
 
   #restart(): void {
     this.#parts = [];
     this.#doneBytes = 0;
   }
+}
+
+/** Some gateways send no ETag. If the time and the size miss a replacement too, the backup's checksums find it. */
+function versionOf(reply: HttpResponse): string {
+  const { status, headers } = reply;
+  const size = status === 206 ? rangeOf(reply).size : headers['content-length'];
+  return headers.etag ?? `${headers['last-modified']} ${size}`;
 }
 
 /** The fields are NaN if the reply has no valid range. */
