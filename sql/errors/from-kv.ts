@@ -40,6 +40,7 @@ const BACKUP_STATES: Readonly<Record<BackupErrorCode, SqlState>> = {
   damaged: SQLSTATE.DATA_CORRUPTED,
   newer_format: SQLSTATE.FEATURE_NOT_SUPPORTED,
   wrong_key: SQLSTATE.INVALID_PARAMETER_VALUE,
+  not_encrypted: SQLSTATE.INVALID_PARAMETER_VALUE,
   in_use: SQLSTATE.OBJECT_IN_USE,
   not_allowed: SQLSTATE.INSUFFICIENT_PRIVILEGE,
   store_full: SQLSTATE.DISK_FULL,

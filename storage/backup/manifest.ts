@@ -177,7 +177,7 @@ export function notLikeChain(archive: Archive, name: string): DamagedFile {
 
 export function notEncrypted({ store }: Archive, keyName: string, file: string): BackupError {
   return new BackupError(
-    'wrong_key',
+    'not_encrypted',
     `key "${keyName}" was given, but backup file "${file}" in "${store.location}" is not encrypted`,
     'Omit the option "key" if you expect an unencrypted backup.',
   );

@@ -2,34 +2,66 @@
  * Reads the key and the retention with which a location was written. They are in the manifests, so they outlive a
  * cancelled job and apply to other clusters too.
  */
+import { BackupError } from '../../src/base/kv/backups.ts';
 import type { Archive } from './archive.ts';
 import type { Chain } from './chains.ts';
 import { isUnreadable, segmentFile } from './chains.ts';
-import type { Header } from './manifest.ts';
+import type { Header, ManifestFile } from './manifest.ts';
 import { readHeader } from './manifest.ts';
-import { sourceOfChain } from './names.ts';
+import { sourceOfChain, startOfChain } from './names.ts';
 import { prefetch } from './prefetch.ts';
+import type { RestorePoint } from './restore-point.ts';
 
 /** The search for a readable manifest in a chain tries this many full backups and this many segments. */
 const TRIES_MAX = 3;
 
+/** The key names of the chains that this cluster remembers writing. Undefined means no encryption. */
+export type OwnChains = ReadonlyMap<string, string | undefined>;
+
 /**
  * Returns the key name of the newest encrypted chain. A newer chain without encryption does not count, because anyone
  * who can write to the store can add one. `isUncertain` means that no readable chain is encrypted, but that the newest
- * chain is unreadable and not among `knownPlain`.
+ * chain is unreadable and not among `own`.
  */
 export async function storedKey(
   archive: Archive,
   chains: readonly Chain[],
-  knownPlain: readonly (string | undefined)[],
+  own: OwnChains,
 ): Promise<{ readonly name: string | undefined; readonly isUncertain: boolean }> {
   const written = newestFirst(chains);
   let isUncertain: boolean | undefined;
-  for await (const header of prefetch(written, (chain) => newestHeader(archive, chain))) {
+  for await (const header of prefetch(written, (chain) => oldestHeader(archive, chain))) {
     if (header?.key !== undefined) return { name: header.key.name, isUncertain: false };
-    isUncertain ??= header === undefined && !knownPlain.includes(written[0]?.name);
+    isUncertain ??= header === undefined && !own.has(written[0]?.name ?? '');
   }
   return { name: undefined, isUncertain: isUncertain === true };
+}
+
+/**
+ * Throws if the location already had an encrypted chain at the time of one of these unencrypted points, unless this
+ * cluster wrote that point itself. Only encrypted backups are authenticated, so anyone could have added it.
+ */
+export async function refuseUnexpectedPlaintext(
+  archive: Archive,
+  chains: readonly Chain[],
+  plain: readonly RestorePoint[],
+  own: OwnChains,
+): Promise<void> {
+  const [point] = plain
+    .filter(({ chain }) => !own.has(chain.name) || own.get(chain.name) !== undefined)
+    .sort((a, b) => b.ts - a.ts);
+  if (point === undefined) return;
+  const hasBegun = (chain: string): boolean => startOfChain(chain) <= point.ts;
+  const begun = chains.filter(({ name }) => hasBegun(name));
+  const key =
+    [...own].find(([chain, name]) => name !== undefined && hasBegun(chain))?.[1] ??
+    (await storedKey(archive, begun, own)).name;
+  if (key === undefined) return;
+  throw new BackupError(
+    'not_encrypted',
+    `backup "${point.chain.name}" in "${archive.store.location}" is not encrypted, although an earlier one has key "${key}"`,
+    'Anyone who can write to the location could have added it. Give the option "unencrypted" if you trust it. SHOW BACKUPS lists the key of each backup.',
+  );
 }
 
 /** Returns the retention that the cluster `source` has last recorded. */
@@ -51,9 +83,22 @@ function newestFirst(chains: readonly Chain[]): Chain[] {
     .sort((a, b) => b.newestTs - a.newestTs);
 }
 
-async function newestHeader(archive: Archive, chain: Chain): Promise<Header | undefined> {
+/** A chain has one key. Its oldest manifest is asked, because anyone could have appended an unencrypted one. */
+function oldestHeader(archive: Archive, chain: Chain): Promise<Header | undefined> {
+  const segments = chain.segments.slice(0, TRIES_MAX).map((each) => segmentFile(chain.name, each));
+  return firstReadable(archive, [...chain.fulls.slice(0, TRIES_MAX), ...segments]);
+}
+
+function newestHeader(archive: Archive, chain: Chain): Promise<Header | undefined> {
   const segments = chain.segments.slice(-TRIES_MAX).map((each) => segmentFile(chain.name, each));
-  for (const file of [...chain.fulls.slice(-TRIES_MAX), ...segments].toReversed()) {
+  return firstReadable(archive, [...chain.fulls.slice(-TRIES_MAX), ...segments].toReversed());
+}
+
+async function firstReadable(
+  archive: Archive,
+  files: readonly ManifestFile[],
+): Promise<Header | undefined> {
+  for (const file of files) {
     try {
       return await readHeader(archive, file);
     } catch (error) {

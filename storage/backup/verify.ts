@@ -27,13 +27,17 @@ import { hasExpired, listChains, segmentFile } from './chains.ts';
 import type { FileEntry, Manifest, ManifestFile } from './manifest.ts';
 import { ManifestReader, notEncrypted, notLikeChain } from './manifest.ts';
 import { forEachAtOnce, prefetch } from './prefetch.ts';
+import type { RestorePoint } from './restore-point.ts';
 import { Snapshot, notConsecutive } from './snapshot.ts';
+import type { OwnChains } from './stored-settings.ts';
+import { refuseUnexpectedPlaintext } from './stored-settings.ts';
 
 /** The location is listed again after about this many damaged files, to see whether they have expired. */
 const SUSPECTS_MAX = 1000;
 const DROPPED_INDEX_BYTES = 100;
 
-export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key'> {
+export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key' | 'allowsUnencrypted'> {
+  readonly own?: OwnChains;
   /** Called once for each file that is damaged or missing. */
   readonly onDamage: (error: DamagedFile) => void;
   /**
@@ -44,8 +48,8 @@ export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key'> {
 }
 
 /**
- * Throws if a key, the format or the store prevents the verification. If a key is named, every backup must be
- * encrypted, as for a restore.
+ * Throws if a key, the format or the store prevents the verification. It also throws for any unencrypted backup that
+ * a restore with the same options would refuse.
  */
 export async function verifyArchive(
   archive: Archive,
@@ -57,16 +61,18 @@ export async function verifyArchive(
   const verifier = new Verifier(archive, options);
   for (const chain of chains) await verifier.checkChain(chain);
   await verifier.reportSuspects();
-  const { plainManifest } = verifier;
-  if (options.key !== undefined && plainManifest !== undefined)
-    throw notEncrypted(archive, options.key, plainManifest);
+  const { key, allowsUnencrypted = false, own = new Map() } = options;
+  const { plain } = verifier;
+  const newest = plain.at(-1);
+  if (key !== undefined && newest !== undefined) throw notEncrypted(archive, key, newest.manifest);
+  if (!allowsUnencrypted) await refuseUnexpectedPlaintext(archive, listed, plain, own);
   return verifier.result;
 }
 
 class Verifier {
   readonly result = { fulls: 0, segments: 0, files: 0, sizeBytes: 0, comparedFulls: 0 };
-  /** The manifest that begins the newest unencrypted chain. */
-  plainManifest: string | undefined;
+  /** The newest point and the first manifest of each unencrypted chain. */
+  readonly plain: (RestorePoint & { readonly manifest: string })[] = [];
   readonly #archive: Archive;
   readonly #options: Verification;
   readonly #manifests: ManifestReader;
@@ -106,6 +112,9 @@ class Verifier {
       end = manifest && { number: segment.number + 1, ts: manifest.to };
       await this.#checkFiles(manifest);
     }
+    const first = this.#first as Manifest | undefined;
+    if (first !== undefined && first.key === undefined)
+      this.plain.push({ chain, ts: chain.newestTs, manifest: first.name });
     this.result.fulls += chain.fulls.length;
     this.result.segments += chain.segments.length;
     if (!this.#options.isDeep || this.#damageCount > damageBefore) return;
@@ -145,7 +154,6 @@ class Verifier {
     if (this.#suspects.length >= SUSPECTS_MAX) await this.reportSuspects();
     if (manifest === undefined) return;
     const first = (this.#first ??= manifest);
-    if (first.key === undefined) this.plainManifest = first.name;
     if (manifest.key?.name !== first.key?.name)
       this.#report(notLikeChain(this.#archive, manifest.name));
     const checkAll = (files: readonly FileEntry[]): Promise<void> =>

@@ -30,6 +30,8 @@ import type { SessionWith } from '../state/session-context.ts';
 import type { BackupContext } from './backup-access.ts';
 import {
   BackupOptions,
+  KEY_OPTIONS,
+  keyOptionsOf,
   requireBackupPrivilege,
   requireBackups,
   requireLocation,
@@ -136,8 +138,7 @@ function requestOf({ options }: Backup): BackupRequest {
     ...kinds,
     'full_every',
     'keep',
-    'key',
-    'unencrypted',
+    ...KEY_OPTIONS,
   ]);
   const [kind = 'full', other] = kinds.filter((each) => given.flag(each));
   if (other !== undefined)
@@ -145,9 +146,7 @@ function requestOf({ options }: Backup): BackupRequest {
   const fullEveryMs = durationOf('full_every', given.text('full_every'));
   if (fullEveryMs !== undefined && kind !== 'continuous')
     throw invalidOption('option "full_every" requires option "continuous"');
-  const [key, isUnencrypted] = [given.text('key'), given.flag('unencrypted')];
-  if (key !== undefined && isUnencrypted)
-    throw invalidOption('options "key" and "unencrypted" cannot be used together');
+  const { key, allowsUnencrypted: isUnencrypted } = keyOptionsOf(given);
   return { kind, fullEveryMs, keepMs: durationOf('keep', given.text('keep')), key, isUnencrypted };
 }
 
@@ -229,14 +228,14 @@ export function* verifyBackup(
   { location, options }: VerifyBackup,
   sink: ResultSink,
 ): Steps<string> {
-  const given = new BackupOptions('VERIFY BACKUP', options, ['deep', 'key']);
+  const given = new BackupOptions('VERIFY BACKUP', options, ['deep', ...KEY_OPTIONS]);
   const named: BackupError[] = [];
   let count = 0;
   const onDamage = (error: BackupError): void => {
     if (++count <= NAMED_MAX) named.push(error);
     else if (count <= WARNINGS_MAX) warn(ctx, sink, error.message);
   };
-  const how = { isDeep: given.flag('deep'), key: given.text('key'), signal: ctx.signal, onDamage };
+  const how = { isDeep: given.flag('deep'), ...keyOptionsOf(given), signal: ctx.signal, onDamage };
   const { fulls, segments, files, sizeBytes, comparedFulls } = yield* readAllowed(
     ctx,
     'VERIFY BACKUP',

@@ -20,7 +20,7 @@ import { decodeState, encodeState } from '../sequences/sequence-numbers.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import { microsOfTimestamp } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { BackupOptions, requireBackups } from './backup-access.ts';
+import { BackupOptions, KEY_OPTIONS, keyOptionsOf, requireBackups } from './backup-access.ts';
 import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
 import { insideTransactionBlock } from './block-checks.ts';
 import { runInOwnTransaction } from './schema-changes.ts';
@@ -69,8 +69,8 @@ function* restore(
     throw insideTransactionBlock(TAG);
   const names =
     target.kind === 'tables'
-      ? (['key', 'database', 'drop_foreign_keys'] as const)
-      : (['key'] as const);
+      ? ([...KEY_OPTIONS, 'database', 'drop_foreign_keys'] as const)
+      : KEY_OPTIONS;
   const options = new BackupOptions<(typeof names)[number]>(TAG, given, names);
   const { shared, signal } = ctx;
   const database =
@@ -81,7 +81,7 @@ function* restore(
 
   reserve(BUFFER_BYTES);
   const snapshot = yield* wait(
-    backups.open(location, { asOf, key: options.text('key'), signal, reserve }),
+    backups.open(location, { asOf, ...keyOptionsOf(options), signal, reserve }),
   );
   try {
     ctx.effects.noteLasting('it ran RESTORE');

@@ -8,6 +8,7 @@ import { manifestOf, sourceOfChain } from '../../../storage/backup/names.ts';
 import type { RestorePoint } from '../../../storage/backup/restore-point.ts';
 import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
 import { Snapshot } from '../../../storage/backup/snapshot.ts';
+import { refuseUnexpectedPlaintext } from '../../../storage/backup/stored-settings.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
 import { isSameLocation, parseBackupLocation } from '../../base/kv/backup-location.ts';
 import type {
@@ -34,7 +35,7 @@ import { JobChecks } from './job-checks.ts';
 import { JobMonitor } from './job-monitor.ts';
 import { JobRequests } from './job-requests.ts';
 import type { Job } from './job-rows.ts';
-import { JobRows } from './job-rows.ts';
+import { JobRows, chainKeysOf } from './job-rows.ts';
 import { JobScheduler } from './job-scheduler.ts';
 import { jobStatuses } from './job-status.ts';
 import { OpenSnapshot } from './open-snapshot.ts';
@@ -111,7 +112,8 @@ export class BackupService implements Backups {
     return jobStatuses(jobs, [...this.#scheduler.activity(), ...ofPeers.flat()]);
   }
 
-  open(location: string, { asOf, key, signal, reserve }: OpenOptions): Promise<BackupSnapshot> {
+  open(location: string, options: OpenOptions): Promise<BackupSnapshot> {
+    const { asOf, key, allowsUnencrypted = false, signal, reserve } = options;
     return this.#at(location, { signal, reserve }, async (archive) => {
       const job = await this.#requests.catchUp(archive.store.location, asOf, signal);
       const source = job?.source ?? (await this.#rows.source(signal, undefined));
@@ -124,6 +126,8 @@ export class BackupService implements Backups {
       }
       const point = chooseRestorePoint(archive, chains, asOf, source);
       const snapshot = await Snapshot.open(archive, point, key);
+      if (snapshot.full.key === undefined && !allowsUnencrypted)
+        await refuseUnexpectedPlaintext(archive, chains, [point], chainKeysOf(job));
       const endTs = endOfHistory(chains, point, this.#host.kv.now());
       const place = { location: archive.store.location, nodeId: this.#host.kv.nodeId };
       return new OpenSnapshot(snapshot, this.#scheduler, { ...place, ts: point.ts, endTs, signal });
@@ -150,7 +154,13 @@ export class BackupService implements Backups {
         options.onDamage(error);
       };
       const chains = await listChains(archive);
-      const result = await verifyArchive(archive, chains, { ...options, onDamage, droppedIndexOf });
+      const own = chainKeysOf(job);
+      const result = await verifyArchive(archive, chains, {
+        ...options,
+        own,
+        onDamage,
+        droppedIndexOf,
+      });
       if (job === undefined) return result;
       const lost = await lostNewest(archive, chains, job);
       if (lost !== undefined && !damaged.has(lost.file)) {

@@ -2,7 +2,9 @@
  * Stores backup jobs as JSON rows in the system span, one for each location. A row outlives its job, because it names
  * the chain that the next incremental backup continues.
  */
+import { parseManifestName } from '../../../storage/backup/names.ts';
 import type { ScrubPosition } from '../../../storage/backup/point-check.ts';
+import type { OwnChains } from '../../../storage/backup/stored-settings.ts';
 import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { must } from '../../base/assert.ts';
 import { asBuffer } from '../../base/bytes.ts';
@@ -103,6 +105,20 @@ export function currentDamage({ newest, chain, damage }: Job): Damage | undefine
 
 export function restorablePoint(job: Job | undefined): Written | undefined {
   return job === undefined || currentDamage(job) !== undefined ? undefined : job.newest;
+}
+
+export function chainKeysOf(job: Job | undefined): OwnChains {
+  const keys = new Map<string, string | undefined>();
+  // Until its first backup is durable, a job has the newest backup of its predecessor.
+  const newest = job?.pending === undefined ? job?.newest : undefined;
+  if (newest !== undefined) keys.set(must(parseManifestName(newest.manifest)).chain, job?.key);
+  if (job?.chain !== undefined) keys.set(job.chain.name, job.chain.key);
+  return keys;
+}
+
+/** Returns the retention that a superuser last set. Not every node of version 4 maintains `lastKeepMs`. */
+export function lastKeepOf({ kind, keepMs, lastKeepMs }: JobSettings): number | undefined {
+  return kind === 'continuous' ? keepMs : (lastKeepMs ?? keepMs);
 }
 
 function keyOf(location: string): Key {

@@ -32,6 +32,7 @@ import type { FeedSegments } from './feed-segments.ts';
 import { scanAll } from './full-scan.ts';
 import { checkChain, withDamage } from './job-checks.ts';
 import type { Job, JobChain, JobError, JobRows, Written } from './job-rows.ts';
+import { lastKeepOf } from './job-rows.ts';
 
 /** A full backup that makes progress renews its protection at this interval. */
 const RENEW_MS = 5000;
@@ -160,7 +161,7 @@ export class JobRun {
   }
 
   targetOf(chain: string): ChainTarget {
-    const keepMs = (): number | undefined => this.#job.lastKeepMs ?? this.#job.keepMs;
+    const keepMs = (): number | undefined => lastKeepOf(this.#job);
     return { chain, clusterId: this.host.clusterId, key: this.#key, keepMs };
   }
 

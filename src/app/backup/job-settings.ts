@@ -5,11 +5,12 @@
 import type { Archive } from '../../../storage/backup/archive.ts';
 import type { Chain } from '../../../storage/backup/chains.ts';
 import { listChains } from '../../../storage/backup/chains.ts';
-import { parseManifestName, sourceOfChain } from '../../../storage/backup/names.ts';
+import { sourceOfChain } from '../../../storage/backup/names.ts';
 import { storedKeepMs, storedKey } from '../../../storage/backup/stored-settings.ts';
 import type { BackupRequest } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import type { Job, JobSettings } from './job-rows.ts';
+import { chainKeysOf, lastKeepOf } from './job-rows.ts';
 
 const DAY_MS = 86_400_000;
 const FULL_EVERY_MS = DAY_MS;
@@ -47,14 +48,13 @@ export async function settingsFor(
   }
 
   const keepsKey = isRestricted || (asked.key === undefined && !isUnencrypted);
-  const key = keepsKey ? await keyOfLocation(archive, chains, before) : asked.key;
+  const key = keepsKey ? await keyOfLocation(archive, chains, before, kind) : asked.key;
   if (keepsKey && key !== undefined && key !== before?.key)
     notices.push(
       `encrypted the backup with key "${key}", like the earlier backups in "${location}"`,
     );
 
-  const setKeepMs =
-    before?.lastKeepMs ?? before?.keepMs ?? (await storedKeepMs(archive, chains, source));
+  const setKeepMs = (before && lastKeepOf(before)) ?? (await storedKeepMs(archive, chains, source));
   if (isRestricted) checkRestricted(asked, key, setKeepMs);
   const lastKeepMs = isRestricted ? setKeepMs : (asked.keepMs ?? setKeepMs);
   if (kind !== 'continuous')
@@ -69,15 +69,18 @@ async function keyOfLocation(
   archive: Archive,
   chains: readonly Chain[],
   before: Job | undefined,
+  kind: BackupRequest['kind'],
 ): Promise<string | undefined> {
   const { location } = archive.store;
-  let name = before?.state === 'active' ? before.key : (before?.key ?? before?.chain?.key);
+  // The two differ after a standalone backup with another key, which must not end the chain.
+  const [ofJob, ofChain] = [
+    before?.key,
+    before?.state === 'active' ? undefined : before?.chain?.key,
+  ];
+  let name =
+    kind === 'incremental' || kind === 'continuous' ? (ofChain ?? ofJob) : (ofJob ?? ofChain);
   if (name === undefined) {
-    const knownPlain = [
-      before?.chain?.name,
-      parseManifestName(before?.newest?.manifest ?? '')?.chain,
-    ];
-    const stored = await storedKey(archive, chains, knownPlain);
+    const stored = await storedKey(archive, chains, chainKeysOf(before));
     if (stored.isUncertain) {
       const message = `cannot tell whether the backups in "${location}" are encrypted, because the newest one is unreadable`;
       throw new BackupError('wrong_key', message, CHOOSE_KEY_HINT);

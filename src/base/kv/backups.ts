@@ -28,6 +28,8 @@ export type BackupErrorCode =
   | 'newer_format'
   /** The key is unknown to the node, or does not decrypt the backup. */
   | 'wrong_key'
+  /** The backup is not encrypted, although the reader expects that. */
+  | 'not_encrypted'
   /** Another job or cluster is writing to the location. */
   | 'in_use'
   /** The request needs a superuser. */
@@ -75,12 +77,18 @@ export interface BackupJobStatus {
 /** Counts memory that a call keeps until its statement ends. Throws if the node does not have that much. */
 export type ReserveMemory = (bytes: number) => void;
 
-export interface OpenOptions {
+/** Says which encryption a reader expects. */
+export interface KeyOptions {
+  /** The name of a configured key, which makes encryption mandatory. Defaults to the name in the backup. */
+  readonly key: string | undefined;
+  /** Accepts an unencrypted backup from a time at which the location already had an encrypted one. */
+  readonly allowsUnencrypted?: boolean | undefined;
+}
+
+export interface OpenOptions extends KeyOptions {
   readonly reserve?: ReserveMemory | undefined;
   /** The time to restore. Defaults to the newest restorable point. */
   readonly asOf: Timestamp | undefined;
-  /** The name of a configured key. Defaults to the name with which the backup was taken. */
-  readonly key: string | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -152,10 +160,9 @@ export interface BackupListing {
   readonly problems: readonly BackupError[];
 }
 
-export interface VerifyOptions {
+export interface VerifyOptions extends KeyOptions {
   readonly reserve?: ReserveMemory | undefined;
   readonly isDeep: boolean;
-  readonly key: string | undefined;
   readonly signal: AbortSignal;
   /** Called for each file that is damaged or missing. The verification continues. */
   readonly onDamage: (error: BackupError) => void;

@@ -15,11 +15,14 @@ const CLIENT_FLAGS = {
 
 export type ClientFlags = FlagValues<typeof CLIENT_FLAGS>;
 
-const READ_KEY_FLAG = {
-  value: 'name',
-  description: 'Name of the key that decrypts the backup.',
-  shownDefault: 'the name with which the backup was taken',
-} as const;
+const READ_KEY_FLAGS = {
+  key: {
+    value: 'name',
+    description: 'Name of the key that decrypts the backup.',
+    shownDefault: 'the name with which the backup was taken',
+  },
+  unencrypted: { description: 'Accept an unencrypted backup that follows an encrypted one.' },
+} as const satisfies Flags;
 
 const CREATE_FLAGS = {
   continuous: { description: 'Keep backing up all changes, until the job is canceled.' },
@@ -63,7 +66,7 @@ export type ListFlags = FlagValues<typeof LIST_FLAGS>;
 
 const VERIFY_FLAGS = {
   deep: { description: 'Also check that each full backup and its changes add up to the next one.' },
-  key: READ_KEY_FLAG,
+  ...READ_KEY_FLAGS,
   ...CLIENT_FLAGS,
   ...LIST_FLAGS,
 } as const satisfies Flags;
@@ -78,7 +81,7 @@ const TABLES_FLAGS = {
     description: `Time whose tables are listed, ${AS_OF_EXAMPLES}`,
     shownDefault: 'the newest restorable point',
   },
-  key: READ_KEY_FLAG,
+  ...READ_KEY_FLAGS,
   ...CLUSTER_FLAGS,
 } as const satisfies Flags;
 
@@ -163,7 +166,7 @@ const RESTORE_FLAGS = {
     description: `Time to restore, ${AS_OF_EXAMPLES}`,
     shownDefault: 'the newest restorable point',
   },
-  key: READ_KEY_FLAG,
+  ...READ_KEY_FLAGS,
   ...CLIENT_FLAGS,
 } as const satisfies Flags;
 

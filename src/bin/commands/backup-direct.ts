@@ -49,7 +49,8 @@ export function verifyDirectly(location: string, flags: VerifyFlags): Promise<nu
       damagedCount++;
       report({ message });
     };
-    const options = { isDeep: flags.deep, key: flags.key, onDamage, droppedIndexOf };
+    const { deep: isDeep, key, unencrypted: allowsUnencrypted } = flags;
+    const options = { isDeep, key, allowsUnencrypted, onDamage, droppedIndexOf };
     const result = await verifyArchive(archive, await listChains(archive), options);
     if (damagedCount > 0) return 1;
     const { fulls, segments, files, sizeBytes, comparedFulls } = result;

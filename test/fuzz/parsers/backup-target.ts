@@ -121,7 +121,7 @@ async function readEverything(
 ): Promise<void> {
   const { archive, target, end, now } = model;
   await orRefused(listIntervals(archive));
-  await orRefused(listChains(archive).then((chains) => storedKey(archive, chains, [])));
+  await orRefused(listChains(archive).then((chains) => storedKey(archive, chains, new Map())));
   await orRefused(
     checkPoint(archive, { chain: target.chain, fullTs: now, end }, { budgetBytes: 0 }),
   );

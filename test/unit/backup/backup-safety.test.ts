@@ -66,6 +66,41 @@ describe('encryption', () => {
     expect(await keys()).toEqual(['k1', '', 'k1']);
   });
 
+  it('makes readers refuse a later unencrypted backup that the cluster has not written', async () => {
+    const { stores, run, column, backUp } = await start();
+    await run('CREATE TABLE t AS SELECT 1');
+    const [earlier] = await column("BACKUP TO 'file:a'", 2);
+    await backUp("key = 'k1'");
+    await backUp('standalone, unencrypted');
+    const other = await start(stores, { aheadMs: 1000 });
+    for (const verb of ['VERIFY BACKUP', 'SHOW BACKUP TABLES IN', 'RESTORE TABLE t AS u FROM']) {
+      await run(`${verb} 'file:a'`);
+      await expect(other.run(`${verb} 'file:a'`)).rejects.toMatchObject(
+        failure('22023', 'has key "k1"'),
+      );
+      await other.run(`${verb} 'file:a' WITH (unencrypted)`);
+    }
+    await other.run(`RESTORE TABLE t FROM 'file:a' AS OF SYSTEM TIME '${earlier}'`);
+  });
+
+  it('is remembered by the job if the encrypted backups are replaced', async () => {
+    const { stores, run, backUp } = await start();
+    await backUp("key = 'k1'");
+    stores.objects.clear();
+    await (await start(stores, { aheadMs: 1000 })).backUp();
+    for (const verb of ['VERIFY BACKUP', 'RESTORE DATABASE postgres AS copy FROM'])
+      await expect(run(`${verb} 'file:a'`)).rejects.toMatchObject(failure('22023', 'has key "k1"'));
+  });
+
+  it('of a chain outlasts a standalone backup with another key', async () => {
+    const { run, backUp, keys } = await start();
+    await backUp("key = 'k1'");
+    await backUp("standalone, key = 'k2'");
+    await run('CREATE TABLE t (n int)');
+    await backUp('incremental');
+    expect(await keys()).toEqual(['k1', 'k2']);
+  });
+
   it('is not turned off by a missing key or an unreadable manifest', async () => {
     const { stores, run, backUp, paths } = await start();
     await backUp("key = 'k1'");

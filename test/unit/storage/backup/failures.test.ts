@@ -183,7 +183,9 @@ describe('encryption', () => {
     model.stores.keys.set('renamed', must(model.stores.keys.get('k1')));
     expect(await model.restore(120, { key: 'renamed' })).toEqual(model.expected(120));
     const plain = (await chain()).model;
-    await expect(plain.restore(120, { key: 'k1' })).rejects.toMatchObject({ code: 'wrong_key' });
+    await expect(plain.restore(120, { key: 'k1' })).rejects.toMatchObject({
+      code: 'not_encrypted',
+    });
   });
 
   it('detects a changed header, and an unencrypted segment in the chain', async () => {
