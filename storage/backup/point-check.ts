@@ -4,6 +4,7 @@
  * which means that it reads them to verify their checksums. The next check continues where the scrub has stopped.
  */
 import type { Timestamp } from '../../src/base/timestamp.ts';
+import { maxTimestamp } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile } from './archive.ts';
 import { allFiles, checkFile, sizeOfFile } from './block-reader.ts';
@@ -11,7 +12,7 @@ import { hasExpired, listChains, segmentFile, segmentsBetween } from './chains.t
 import { findIncomplete } from './completeness.ts';
 import type { Manifest, ManifestFile } from './manifest.ts';
 import { ManifestReader } from './manifest.ts';
-import { fullName, segmentName } from './names.ts';
+import { fullName, manifestOf, parseManifestName, segmentName } from './names.ts';
 import type { ChainEnd } from './writers.ts';
 
 /** A smaller file counts as this large, so that the budget of a scrub also limits its requests. */
@@ -43,8 +44,8 @@ export interface PointCheckOptions {
 
 export interface PointCheck {
   readonly damage: DamagedFile | undefined;
-  /** The time of the full backup that was checked. Only a later one repairs the damage. */
-  readonly fullTs: Timestamp;
+  /** Only a full backup after this time is sure not to need the damaged file. */
+  readonly untilTs: Timestamp;
   readonly manifestCount: number;
   readonly scrubbedBytes: number;
   readonly scrubFrom: ScrubPosition | undefined;
@@ -67,13 +68,15 @@ async function checkOnce(
   point: ExpectedPoint,
   { budgetBytes, scrubFrom, known }: PointCheckOptions,
 ): Promise<PointCheck> {
-  const result = { fullTs: point.fullTs, manifestCount: 0, scrubbedBytes: 0, scrubFrom };
+  const result = { untilTs: point.fullTs, manifestCount: 0, scrubbedBytes: 0, scrubFrom };
+  let newestTs = point.end?.ts ?? point.fullTs;
   try {
     const [chain] = await listChains(archive, point.chain);
     const full = chain?.fulls.at(-1);
     if (chain === undefined || full === undefined || full.ts < point.fullTs)
       throw new DamagedFile(archive, fullName(point.chain, point.fullTs), 'is missing or empty');
-    result.fullTs = full.ts;
+    result.untilTs = full.ts;
+    newestTs = maxTimestamp(newestTs, chain.newestTs);
     const gap = chain.gaps.findLast(({ to }) => to > full.ts);
     const { end } = point;
     if (gap !== undefined && chain.intervals.at(-1)?.to !== chain.newestTs) throw gap.error;
@@ -96,6 +99,9 @@ async function checkOnce(
     return { ...result, ...scrubbed, damage: undefined };
   } catch (error) {
     if (!(error instanceof DamagedFile)) throw error;
+    // A full backup that is already running may have begun before the damaged segment, and then still needs it.
+    if (parseManifestName(manifestOf(error.file))?.kind !== 'full')
+      result.untilTs = maxTimestamp(result.untilTs, (newestTs - 1) as Timestamp);
     return { ...result, damage: error };
   }
 }

@@ -2,6 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { must } from '../../src/base/assert.ts';
+import { BackupError } from '../../src/base/kv/backups.ts';
 import type { BackupJobStatus } from '../../src/base/kv/backups.ts';
 import { RECOVERY_KEY } from '../../src/base/kv/keyspace.ts';
 import type { Protection } from '../../src/base/kv/protections.ts';
@@ -178,6 +179,26 @@ it.each(['WITH (continuous)', ''])(
     expect(await restored()).toBe('SELECT 1 10');
   },
 );
+
+it('an idle location has a restorable point while its store is down, but none once its bucket is gone', async () => {
+  const { world, cluster, stores, gateway, backUp } = await start(10);
+  const status = () => must(cluster.at(gateway).node).status().backups?.[0];
+  const afterCheck = async (): Promise<unknown> => {
+    status();
+    await world.run(61_000);
+    status();
+    await world.run(1000);
+    return status()?.problem;
+  };
+  await backUp('');
+  await world.run(1000);
+  stores.fault = () => 'error';
+  expect(await afterCheck()).toBeUndefined();
+  stores.fault = () => {
+    throw new BackupError('bad_location', 'the bucket does not exist', '');
+  };
+  expect(await afterCheck()).toBe('damaged');
+});
 
 it('a full store or a cancelled statement leaves no file, job or protection', async () => {
   const { world, stores, client, jobs, backUp, protections } = await start(7);

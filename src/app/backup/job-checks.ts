@@ -2,7 +2,8 @@
  * Decides when the stored files of a job are checked and how much a check may read, and records damage in the job's
  * row. A row with damage shows no restorable point until a newer full backup exists.
  */
-import type { Archive, DamagedFile } from '../../../storage/backup/archive.ts';
+import type { Archive } from '../../../storage/backup/archive.ts';
+import { DamagedFile } from '../../../storage/backup/archive.ts';
 import { manifestOf, parseManifestName } from '../../../storage/backup/names.ts';
 import type {
   ExpectedPoint,
@@ -11,6 +12,7 @@ import type {
 } from '../../../storage/backup/point-check.ts';
 import { checkPoint } from '../../../storage/backup/point-check.ts';
 import { must } from '../../base/assert.ts';
+import { BackupError } from '../../base/kv/backups.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 import type { BackupEnv, BackupHost } from './backup-host.ts';
@@ -44,12 +46,15 @@ export function checkChain(archive: Archive, chain: JobChain): Promise<PointChec
 }
 
 /** Records the damage that a check has found, if any, and asks a continuous job for a newer full backup. */
-export function withDamage(job: Job, { damage, fullTs }: PointCheck): Job {
-  if (damage === undefined || (job.damage?.fullTs ?? -1) >= fullTs) return job;
+export function withDamage(
+  job: Job,
+  { damage, untilTs }: Pick<PointCheck, 'damage' | 'untilTs'>,
+): Job {
+  if (damage === undefined || (job.damage?.untilTs ?? -1) >= untilTs) return job;
   return {
     ...job,
-    damage: { manifest: manifestOf(damage.file), message: damage.message, fullTs },
-    wantedFullTs: maxTimestamp(job.wantedFullTs ?? TS_ZERO, (fullTs + 1) as Timestamp),
+    damage: { manifest: manifestOf(damage.file), message: damage.message, untilTs },
+    wantedFullTs: maxTimestamp(job.wantedFullTs ?? TS_ZERO, (untilTs + 1) as Timestamp),
   };
 }
 
@@ -73,7 +78,6 @@ export class CheckSchedule {
     return this.#clock.monotonicMs() >= this.#lastMs + this.#pauseMs;
   }
 
-  /** A check that throws is repeated after the usual pause. */
   async run(archive: Archive, point: ExpectedPoint): Promise<PointCheck> {
     const earnedBytes = this.#isRunning ? (SCRUB_BYTES * this.#pauseMs) / PAUSE_MAX_MS : 0;
     const budgetBytes = Math.min(SCRUB_BYTES, this.#budgetBytes + earnedBytes);
@@ -87,6 +91,9 @@ export class CheckSchedule {
       const pauseMs = Math.max(leastMs, check.manifestCount * PAUSE_PER_MANIFEST_MS);
       this.#pauseMs = Math.min(pauseMs, PAUSE_MAX_MS);
       return check;
+    } catch (error) {
+      if (!this.#isRunning) this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MAX_MS);
+      throw error;
     } finally {
       this.#lastMs = this.#clock.monotonicMs();
     }
@@ -129,7 +136,6 @@ export class JobChecks {
     this.#isChecking = true;
     void this.#check(job, must(this.#schedules.get(job.id)), signal)
       .catch((error: unknown) => {
-        this.#schedules.delete(job.id);
         const fields = { location: job.location, error: messageOf(error) };
         if (!signal.aborted) env.log.warn(fields, 'backup: could not check the files');
       })
@@ -139,7 +145,15 @@ export class JobChecks {
   async #check(job: Job, schedule: CheckSchedule, signal: AbortSignal): Promise<void> {
     // Waiting for this store would delay the checks of other locations.
     const archive = archiveAt(this.#host, job.location, signal, () => false);
-    const check = await schedule.run(archive, must(newestPointOf(job)));
+    const check = await schedule.run(archive, must(newestPointOf(job))).catch((error: unknown) => {
+      // A deleted bucket is lost data, unlike a store that is down.
+      if (!(error instanceof BackupError) || error.code !== 'bad_location') throw error;
+      const { manifest, ts } = must(job.newest);
+      return {
+        damage: new DamagedFile(archive, manifest, `is missing: ${error.message}`),
+        untilTs: ts,
+      };
+    });
     if (check.damage !== undefined)
       await this.#update(job, signal, (row) => withDamage(row, check));
   }
@@ -157,7 +171,7 @@ export class JobChecks {
     const isRepaired =
       check.damage === undefined && damage !== undefined && !damaged.has(damage.manifest);
     await this.#update(job, archive.signal, (row) =>
-      isRepaired && row.damage?.fullTs === damage.fullTs
+      isRepaired && row.damage?.untilTs === damage.untilTs
         ? { ...row, damage: undefined }
         : withDamage(row, check),
     );

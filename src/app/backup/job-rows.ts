@@ -45,8 +45,8 @@ export interface JobChain {
 export interface Damage {
   readonly manifest: string;
   readonly message: string;
-  /** The time of the full backup that the point was based on. A later full backup makes the damage obsolete. */
-  readonly fullTs: Timestamp;
+  /** A full backup after this time makes the damage obsolete. */
+  readonly untilTs: Timestamp;
 }
 
 export interface JobSettings extends Pick<
@@ -100,7 +100,7 @@ export interface JobsAt {
 /** Returns the damage that keeps the job's newest backup from being restored. */
 export function currentDamage({ newest, chain, damage }: Job): Damage | undefined {
   const full = newest?.kind === 'full' ? newest : chain?.lastFull;
-  return damage !== undefined && (full?.ts ?? 0) <= damage.fullTs ? damage : undefined;
+  return damage !== undefined && (full?.ts ?? 0) <= damage.untilTs ? damage : undefined;
 }
 
 export function restorablePoint(job: Job | undefined): Written | undefined {

@@ -182,7 +182,7 @@ export class JobRun {
 
   async #checked(chain: JobChain): Promise<JobChain> {
     const { damage } = this.#job;
-    if (damage !== undefined && damage.fullTs >= chain.lastFull.ts)
+    if (damage !== undefined && damage.untilTs >= chain.lastFull.ts)
       throw new ChainEnded(damage.message);
     const { scrubFrom } = await this.#requireIntact(chain);
     return { ...chain, end: await this.storedEnd(chain.name, chain.end), scrubFrom };

@@ -19,6 +19,7 @@ async function start(stores = new MemoryStores(), clock = { aheadMs: 0 }) {
     clock,
     run,
     column,
+    session: () => harness.open(),
     backUp: (options?: string) =>
       run(`BACKUP TO 'file:a'${options === undefined ? '' : ` WITH (${options})`}`),
     keys: () => column("SHOW BACKUPS IN 'file:a'", 4),
@@ -144,6 +145,29 @@ describe('a damaged chain', () => {
         await run('DROP TABLE u');
       }
     }
+    await run("CANCEL BACKUP 'file:a'");
+  });
+
+  it('is not repaired by a full backup that began before the damaged segment', async () => {
+    const { stores, run, backUp, paths, session } = await start();
+    await run('CREATE TABLE t (n int)');
+    await backUp('continuous');
+    let resume!: (fault: undefined) => void;
+    const resumed = new Promise<undefined>((resolve) => (resume = resolve));
+    const isHeld = new Promise<void>((resolve) => {
+      stores.fault = ({ kind, path }) =>
+        kind === 'create' && /data.*full/.test(path) ? (resolve(), resumed) : undefined;
+    });
+    const full = linesOf(await session(), "BACKUP TO 'file:a'");
+    await isHeld;
+    await run('INSERT INTO t VALUES (7)');
+    await backUp('incremental');
+    damage(stores, must(paths(/data.*segment/).at(-1)), 'changed');
+    await expect(run("VERIFY BACKUP 'file:a'")).rejects.toMatchObject(failure('XX001'));
+    resume(undefined);
+    await full;
+    await run("RESTORE TABLE t AS u FROM 'file:a'");
+    expect(await run('TABLE u')).toEqual(['7']);
     await run("CANCEL BACKUP 'file:a'");
   });
 
