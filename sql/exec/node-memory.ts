@@ -1,9 +1,10 @@
 /**
- * The node-wide memory budget for SQL. It has three kinds of users:
+ * The node-wide memory budget for SQL. It has four kinds of users:
  *
  * - Statements: operators and their batches. Memory that an operator does not release is released with its statement.
  * - Sessions: what a connection keeps between statements (session-memory.ts).
  * - Caches: parsed statements and plans (cache-memory.ts).
+ * - Backup jobs: their buffers and listings (job-memory.ts).
  *
  * Sessions, caches and operators that can spill are each limited to a fraction of the budget, so that none of them can
  * starve other statements. When the budget is full, small statements and sessions borrow from a reserve
@@ -32,6 +33,8 @@ export class NodeMemory {
   #isUsageHigh = false;
   /** Bytes used by caches. They update this field directly, and evict entries instead of reserving memory. */
   cacheBytes = 0;
+  /** Bytes used by backup jobs. They update this field directly, even if the budget is full. */
+  backupBytes = 0;
 
   /** `onMany` is called when statement memory rises to `HIGH_USAGE_BYTES`, and again when it falls below half of that. */
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
@@ -50,7 +53,7 @@ export class NodeMemory {
   }
 
   get #usedBytes(): number {
-    return this.#heldBytes + this.#sessionBytes + this.cacheBytes;
+    return this.#heldBytes + this.#sessionBytes + this.cacheBytes + this.backupBytes;
   }
 
   shouldSpill(bytes: number): boolean {

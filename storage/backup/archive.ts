@@ -36,7 +36,7 @@ export interface Archive {
   readonly sizes: BackupSizes;
   readonly signal: AbortSignal;
   readonly randomBytes: (count: number) => Uint8Array;
-  /** Counts what grows with the number of files. Absent if no statement is reading the archive. */
+  /** Counts the memory of listings and of the buffers for whole files, until the operation ends. */
   readonly reserve?: ReserveMemory | undefined;
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
@@ -82,6 +82,17 @@ export function formatTime(ts: Timestamp): string {
   if (Number.isNaN(date.getTime())) return 'the requested time';
   const text = date.toISOString().slice(0, -1).replace('T', ' ');
   return `${text}${String(micros % 1000).padStart(3, '0')}+00`;
+}
+
+/** Returns a function that reserves the bytes that enter a buffer, until the buffer has reached `bytesMax`. */
+export function bufferMeter({ reserve }: Archive, bytesMax: number): ReserveMemory {
+  let leftBytes = bytesMax;
+  return (bytes) => {
+    if (leftBytes === 0) return;
+    const more = Math.min(bytes, leftBytes);
+    leftBytes -= more;
+    reserve?.(more);
+  };
 }
 
 export function randomName(archive: Pick<Archive, 'randomBytes'>): string {

@@ -9,12 +9,16 @@ import { readHeader } from './manifest.ts';
 import { DATA, dataPrefix, parseDataName } from './names.ts';
 import { forEachAtOnce } from './prefetch.ts';
 
+/** The estimated memory for each manifest that is checked. */
+const ENTRY_BYTES = 400;
+
 /** Returns the problem of each of the chain's manifests that is damaged or lacks data, by the manifest's name. */
 export async function findIncomplete(
   archive: Archive,
   chain: string,
   files: readonly ManifestFile[],
 ): Promise<Map<string, DamagedFile>> {
+  archive.reserve?.(files.length * ENTRY_BYTES);
   const problems = new Map<string, DamagedFile>();
   const sizes = new Map<string, { attempt: string; expected: number; found: number }>();
   await forEachAtOnce(files, async (file) => {

@@ -6,6 +6,7 @@
  * only if its name is free, so of two writers at most one commits.
  */
 import { must } from '../../src/base/assert.ts';
+import type { ReserveMemory } from '../../src/base/kv/backups.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../src/base/span.ts';
@@ -13,7 +14,7 @@ import { keyAfter, prefixEnd } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { RELEASE_VERSION } from '../../src/base/version.ts';
 import type { Archive } from './archive.ts';
-import { DamagedFile, randomName, uninterruptible } from './archive.ts';
+import { DamagedFile, bufferMeter, randomName, uninterruptible } from './archive.ts';
 import { checkFile } from './block-reader.ts';
 import type { NamedKey } from './encryption.ts';
 import { FileCipher, KEY_BYTES, NONCE_BYTES, sha256, wrapKey } from './encryption.ts';
@@ -69,6 +70,8 @@ export class FileWriter {
   readonly #manifest: string;
   readonly #attempt: string;
   readonly #dataKey: Uint8Array | undefined;
+  readonly #countBlock: ReserveMemory;
+  readonly #countStored: ReserveMemory;
   readonly #compressing: Compressing[] = [];
   readonly #lists: FileEntry[] = [];
   #files: FileEntry[] = [];
@@ -85,12 +88,16 @@ export class FileWriter {
     this.#manifest = manifest;
     this.#attempt = randomName(archive);
     this.#dataKey = target.key && archive.randomBytes(KEY_BYTES);
+    this.#countBlock = bufferMeter(archive, 2 * COMPRESSING_MAX * archive.sizes.blockBytes);
+    this.#countStored = bufferMeter(archive, 2 * archive.sizes.fileBytes);
   }
 
   /** Adds a block with the keys from `first` to `last`. The caller must not modify it afterwards. */
   async add(block: Buffer, first: Key, last: Key): Promise<void> {
     const { ports, sizes, signal, pause } = this.#archive;
     signal.throwIfAborted();
+    // Compression needs an output buffer of the same size.
+    this.#countBlock(2 * block.length);
     const result = ports.deflate(block);
     result.catch(() => undefined);
     this.#compressing.push({ span: boundsOf(first, last), rawBytes: block.length, result });
@@ -173,6 +180,7 @@ export class FileWriter {
     while (this.#compressing.length > left) {
       const { span, rawBytes, result } = must(this.#compressing.shift());
       const compressed = await result;
+      this.#countStored(compressed.length);
       const file = (this.#file ??= this.#newFile());
       append(file, compressed, span, rawBytes);
       if (file.bytes >= this.#archive.sizes.fileBytes || file.blocks.length >= FILE_BLOCKS_MAX)

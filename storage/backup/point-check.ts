@@ -6,7 +6,7 @@
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { maxTimestamp } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
-import { DamagedFile } from './archive.ts';
+import { DamagedFile, bufferMeter } from './archive.ts';
 import { allFiles, checkFile, sizeOfFile } from './block-reader.ts';
 import { hasExpired, listChains, segmentFile, segmentsBetween } from './chains.ts';
 import { findIncomplete } from './completeness.ts';
@@ -114,6 +114,7 @@ async function scrub(
   budgetBytes: number,
 ): Promise<Pick<PointCheck, 'scrubbedBytes' | 'scrubFrom'>> {
   const manifests = new ManifestReader(archive);
+  const countFile = bufferMeter(archive, archive.sizes.fileBytes);
   let scrubbedBytes = 0;
   /** Returns the position at which the budget has run out. */
   const scrubFiles = async (
@@ -124,6 +125,7 @@ async function scrub(
     for await (const file of allFiles(archive, manifest)) {
       if (from <= number && number < to) {
         if (scrubbedBytes >= budgetBytes) return { manifest: manifest.name, file: number };
+        countFile(sizeOfFile(file));
         await checkFile(archive, manifest, file);
         scrubbedBytes += Math.max(sizeOfFile(file), FILE_COST_MIN_BYTES);
       }

@@ -4,12 +4,14 @@
  * A backup expires only if a newer full backup passes its checksums. An expiry marker first hides the expired part of a
  * chain from readers. Then its manifests are removed, then its data, and an interrupted run is completed by the next.
  */
+import type { ReserveMemory } from '../../src/base/kv/backups.ts';
 import { BackupError } from '../../src/base/kv/backups.ts';
 import { reached } from '../../src/base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import { TS_MAX, addMs } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
-import { allFiles, checkFile } from './block-reader.ts';
+import { bufferMeter } from './archive.ts';
+import { allFiles, checkFile, sizeOfFile } from './block-reader.ts';
 import type { Chain, ListedFull } from './chains.ts';
 import { isUnreadable, listChains, segmentFile, segmentsBetween } from './chains.ts';
 import { ManifestReader, readHeader } from './manifest.ts';
@@ -81,9 +83,10 @@ async function newBases(
   const bases = new Map<Chain, Timestamp>();
   const cutoff = keepMs === undefined ? -1 : addMs(now, -keepMs);
   const manifests = new ManifestReader(archive);
+  const countFile = bufferMeter(archive, archive.sizes.fileBytes);
   const newestIntact = async (fulls: readonly ListedFull[]): Promise<Timestamp | undefined> => {
     for (const full of fulls.toSorted((a, b) => b.ts - a.ts))
-      if (await isIntact(archive, manifests, full)) return full.ts;
+      if (await isIntact(archive, manifests, full, countFile)) return full.ts;
     return undefined;
   };
   let anchor: Promise<Timestamp | undefined> | undefined;
@@ -108,10 +111,14 @@ async function isIntact(
   archive: Archive,
   manifests: ManifestReader,
   full: ListedFull,
+  countFile: ReserveMemory,
 ): Promise<boolean> {
   try {
     const manifest = await manifests.read(full);
-    for await (const file of allFiles(archive, manifest)) await checkFile(archive, manifest, file);
+    for await (const file of allFiles(archive, manifest)) {
+      countFile(sizeOfFile(file));
+      await checkFile(archive, manifest, file);
+    }
     return true;
   } catch (error) {
     if (isUnreadable(error) || hasCode(error, 'wrong_key')) return false;

@@ -1,11 +1,13 @@
 /** Writes full backups and segments, by cutting rows and versions into blocks. */
 import { assert, must } from '../../src/base/assert.ts';
 import { ByteWriter } from '../../src/base/bytes.ts';
+import type { ReserveMemory } from '../../src/base/kv/backups.ts';
 import type { PackedPart } from '../../src/base/packed-rows.ts';
 import { allOf, packRows, sizeOfPart, unpacked } from '../../src/base/packed-rows.ts';
 import type { Key } from '../../src/base/span.ts';
 import type { Timestamp } from '../../src/base/timestamp.ts';
 import type { Archive } from './archive.ts';
+import { bufferMeter } from './archive.ts';
 import type { Version } from './blocks.ts';
 import { VERSIONS, encodeRows } from './blocks.ts';
 import type { ChainTarget } from './file-writer.ts';
@@ -15,6 +17,8 @@ import { fullName, segmentName } from './names.ts';
 
 /** The estimated memory of a buffered version, apart from its key and value. */
 const VERSION_BYTES = 200;
+/** The memory for versions, as a multiple of `sortBytes`. It includes what the feed that delivers them sorts. */
+const SORT_FACTOR = 3;
 
 /** Writes the rows, which must arrive in key order, as the full backup at `ts`. A failure removes the files. */
 export async function writeFull(
@@ -69,6 +73,7 @@ export class SegmentWriter {
   readonly #archive: Archive;
   readonly #writer: FileWriter;
   readonly #from: Timestamp;
+  readonly #countVersion: ReserveMemory;
   #versions: Version[] = [];
   #bytes = 0;
   #newestTs: Timestamp;
@@ -77,6 +82,7 @@ export class SegmentWriter {
     this.#archive = archive;
     this.#writer = new FileWriter(archive, target, segmentName(target.chain, number, ts));
     this.#from = this.#newestTs = ts;
+    this.#countVersion = bufferMeter(archive, SORT_FACTOR * archive.sizes.sortBytes);
   }
 
   /** The segment cannot end before this timestamp. */
@@ -91,7 +97,9 @@ export class SegmentWriter {
       // The copy does not keep the caller's larger buffer alive.
       const version = { key, ts, value: value && Buffer.from(value) };
       this.#versions.push(version);
-      this.#bytes += VERSION_BYTES + VERSIONS.sizeOf(version);
+      const bytes = VERSION_BYTES + VERSIONS.sizeOf(version);
+      this.#countVersion(bytes);
+      this.#bytes += bytes;
       if (this.#bytes >= this.#archive.sizes.sortBytes) await this.#writeRun();
     }
   }

@@ -1,6 +1,8 @@
 /** A backup service on in-memory stores, for tests that build a SQL layer without a node. */
 import type { BackupEnv } from '../../src/app/backup/backup-host.ts';
 import { BackupService } from '../../src/app/backup/backup-service.ts';
+import type { SqlBudget } from '../../src/app/backup/job-memory.ts';
+import { JobMemory } from '../../src/app/backup/job-memory.ts';
 import { MemoryStores } from '../../src/app/sim/memory-stores.ts';
 import type { KvClient } from '../../src/base/kv/kv-client.ts';
 
@@ -11,6 +13,7 @@ export function memoryBackups(
   kv: KvClient,
   { clock, scheduler }: Pick<BackupEnv, 'clock' | 'scheduler'>,
   stores = new MemoryStores(),
+  budget?: SqlBudget,
 ): BackupService {
   const number = (serviceCounts.get(stores) ?? 0) + 1;
   serviceCounts.set(stores, number);
@@ -23,5 +26,11 @@ export function memoryBackups(
   };
   const log = { info: () => undefined, warn: () => undefined };
   const env = { clock, scheduler, random: { bytes }, log };
-  return new BackupService({ kv, env, ports: stores.ports(), clusterId: 'local' });
+  return new BackupService({
+    kv,
+    env,
+    ports: stores.ports(),
+    clusterId: 'local',
+    memory: new JobMemory(budget),
+  });
 }

@@ -8,6 +8,7 @@ import { BackupError } from '../../base/kv/backups.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
+import type { JobMemory } from './job-memory.ts';
 
 export interface BackupEnv {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -21,6 +22,7 @@ export interface BackupHost {
   readonly env: BackupEnv;
   readonly ports: BackupPorts;
   readonly clusterId: string;
+  readonly memory: JobMemory;
   readonly scratch?: ScratchFiles | undefined;
   readonly sizes?: BackupSizes | undefined;
 }

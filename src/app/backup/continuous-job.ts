@@ -168,7 +168,7 @@ class ChainWriter {
 
   async #takeFulls(): Promise<never> {
     const run = this.#run;
-    const checks = new CheckSchedule(run.host.env, { isRunning: true });
+    const checks = new CheckSchedule(run.host, { isRunning: true });
     let isFirst = this.#lastFull === undefined;
     for (let retryMs = RETRY_MS; ; isFirst = false) {
       try {

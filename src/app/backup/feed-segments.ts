@@ -71,8 +71,12 @@ export class FeedSegments {
   }
 
   /** Writes the next segment, and resolves once it is durable. After a failure, this object is unusable. */
-  async write(plan: SegmentPlan): Promise<Header> {
-    const writer = new SegmentWriter(this.#archive, this.#target, this.#end);
+  write(plan: SegmentPlan): Promise<Header> {
+    return this.#host.memory.during(this.#archive, (archive) => this.#write(archive, plan));
+  }
+
+  async #write(archive: Archive, plan: SegmentPlan): Promise<Header> {
+    const writer = new SegmentWriter(archive, this.#target, this.#end);
     try {
       await this.#fill(writer, plan);
       const to = this.#resolved;

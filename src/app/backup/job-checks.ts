@@ -40,9 +40,13 @@ function newestPointOf({ newest, chain }: Job): ExpectedPoint | undefined {
 }
 
 /** Checks a chain before a statement adds to it. */
-export function checkChain(archive: Archive, chain: JobChain): Promise<PointCheck> {
+export function checkChain(
+  { memory }: BackupHost,
+  archive: Archive,
+  chain: JobChain,
+): Promise<PointCheck> {
   const options = { budgetBytes: SCRUB_BYTES, scrubFrom: chain.scrubFrom };
-  return checkPoint(archive, pointOfChain(chain), options);
+  return memory.during(archive, (each) => checkPoint(each, pointOfChain(chain), options));
 }
 
 /** Records the damage that a check has found, if any, and asks a continuous job for a newer full backup. */
@@ -61,6 +65,7 @@ export function withDamage(
 /** Paces the repeated checks of one location. Only those of a running job scrub data files. */
 export class CheckSchedule {
   readonly #clock: BackupEnv['clock'];
+  readonly #memory: BackupHost['memory'];
   readonly #isRunning: boolean;
   #lastMs: number;
   #pauseMs = PAUSE_MIN_MS;
@@ -68,8 +73,12 @@ export class CheckSchedule {
   #budgetBytes = 0;
   #scrubFrom: ScrubPosition | undefined;
 
-  constructor({ clock }: BackupEnv, { isRunning }: { readonly isRunning: boolean }) {
+  constructor(
+    { env: { clock }, memory }: BackupHost,
+    { isRunning }: { readonly isRunning: boolean },
+  ) {
     this.#clock = clock;
+    this.#memory = memory;
     this.#isRunning = isRunning;
     this.#lastMs = clock.monotonicMs();
   }
@@ -82,7 +91,8 @@ export class CheckSchedule {
     const earnedBytes = this.#isRunning ? (SCRUB_BYTES * this.#pauseMs) / PAUSE_MAX_MS : 0;
     const budgetBytes = Math.min(SCRUB_BYTES, this.#budgetBytes + earnedBytes);
     try {
-      const check = await checkPoint(archive, point, { budgetBytes, scrubFrom: this.#scrubFrom });
+      const options = { budgetBytes, scrubFrom: this.#scrubFrom };
+      const check = await this.#memory.during(archive, (each) => checkPoint(each, point, options));
       this.#budgetBytes = budgetBytes - check.scrubbedBytes;
       this.#scrubFrom = check.scrubFrom;
       // A store that keeps losing files must not cause one full backup after another. Idle locations back off too.
@@ -129,7 +139,10 @@ export class JobChecks {
     );
     const before = this.#schedules;
     this.#schedules = new Map(
-      own.map(({ id }) => [id, before.get(id) ?? new CheckSchedule(env, { isRunning: false })]),
+      own.map(({ id }) => [
+        id,
+        before.get(id) ?? new CheckSchedule(this.#host, { isRunning: false }),
+      ]),
     );
     const job = own.find(({ id }) => this.#schedules.get(id)?.isDue === true);
     if (job === undefined) return;

@@ -52,7 +52,9 @@ export class JobRequests {
     if (isActive && (before.kind !== 'continuous' || before.pending !== undefined))
       throw inUse(before);
     const source = before?.source ?? (await this.#rows.source(signal, undefined));
-    const { settings, notices, warnings } = await settingsFor(archive, asked, before, source);
+    const { settings, notices, warnings } = await this.#host.memory.during(archive, (each) =>
+      settingsFor(each, asked, before, source),
+    );
     if (before !== undefined) await checkChainKey(archive, { ...before, key: settings.key });
     if (isActive) {
       const isSame =
@@ -92,13 +94,13 @@ export class JobRequests {
   ): Promise<void> {
     if (source === undefined || keepMs === undefined) throw full;
     const { ts: now } = await this.#rows.list(archive.signal);
-    const hasExpired = await applyRetention(archive, { source, current, now, keepMs }).catch(
-      (error: unknown) => {
+    const hasExpired = await this.#host.memory
+      .during(archive, (each) => applyRetention(each, { source, current, now, keepMs }))
+      .catch((error: unknown) => {
         if (!(error instanceof BackupError)) throw error;
         const hint = `Expired backups could not be removed: ${error.message}. ${full.hint}`;
         throw new BackupError(full.code, full.message, hint);
-      },
-    );
+      });
     if (!hasExpired) throw full;
   }
 
@@ -211,7 +213,9 @@ export class JobRequests {
     const { location } = store;
     const isFull = request.kind === 'full' || request.kind === 'standalone';
     const check =
-      isFull || before.chain === undefined ? undefined : await checkChain(archive, before.chain);
+      isFull || before.chain === undefined
+        ? undefined
+        : await checkChain(this.#host, archive, before.chain);
     const job = await this.#rows.update(location, signal, (row, now): Job => {
       if (row?.id !== before.id) throw failureOf(undefined);
       const checked = check === undefined ? row : withDamage(row, check);

@@ -190,7 +190,7 @@ export class JobRun {
 
   /** Records any damage, and then throws `ChainEnded`. */
   async #requireIntact(chain: JobChain): Promise<PointCheck> {
-    const check = await checkChain(this.archive, chain);
+    const check = await checkChain(this.host, this.archive, chain);
     if (check.damage === undefined) return check;
     await this.update((job) => withDamage(job, check));
     throw new ChainEnded(check.damage.message);
@@ -198,7 +198,7 @@ export class JobRun {
 
   /** Returns the end of the chain in the store, which must have reached `known`. */
   async storedEnd(name: string, known: ChainEnd): Promise<ChainEnd> {
-    const [chain] = await listChains(this.archive, name);
+    const [chain] = await this.host.memory.during(this.archive, (each) => listChains(each, name));
     if (chain?.end !== undefined && chain.end.number >= known.number) return chain.end;
     if (this.#job.chain?.name === name) await this.#requireIntact(this.#job.chain);
     throw new ChainEnded('files of the previous backup are missing or damaged');
@@ -239,7 +239,11 @@ export class JobRun {
       const at = ts ?? maxTimestamp(floor, (await this.#rows.list(archive.signal)).ts);
       this.#heldTs = at;
       const rows = this.#measured(scanAll(this.host, at, archive.signal));
-      return writtenOf(await writeFull(archive, this.targetOf(chain), at, rows));
+      return writtenOf(
+        await this.host.memory.during(archive, (each) =>
+          writeFull(each, this.targetOf(chain), at, rows),
+        ),
+      );
     } finally {
       this.#heldTs = undefined;
       this.progress = { doneBytes: 0, totalBytes: 0 };
@@ -290,7 +294,8 @@ export class JobRun {
     try {
       const { ts: now } = await this.#rows.list(archive.signal);
       const confirmWriter = (): Promise<void> => this.update((job) => job);
-      await applyRetention(archive, { source, current, now, keepMs, confirmWriter });
+      const retention = { source, current, now, keepMs, confirmWriter };
+      await this.host.memory.during(archive, (each) => applyRetention(each, retention));
     } catch (error) {
       archive.signal.throwIfAborted();
       const fields = { location, error: messageOf(error) };

@@ -16,6 +16,7 @@ import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import type { SessionFactory } from '../../../sql/session/session-api.ts';
 import type { Engine } from '../../../storage/engine/engine.ts';
+import type { SqlBudget } from '../backup/job-memory.ts';
 import type { MemberRecord } from './member-record.ts';
 
 /** The cluster's reply to a node that joins it. */
@@ -39,6 +40,8 @@ export interface NodePorts {
   readonly backup?: BackupPorts;
   /** The simulator uses smaller blocks and files than the default. */
   readonly backupSizes?: BackupSizes | undefined;
+  /** The budget to which backup jobs are charged. Without it, their memory is not limited. */
+  readonly sqlBudget?: SqlBudget;
   readonly usage: () => ProcessUsage;
   /** Undefined if the node does not use a real network. */
   readonly networkStatus?: () => NetworkStatus;

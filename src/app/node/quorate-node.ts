@@ -20,6 +20,7 @@ import type { Env } from '../../base/env/env.ts';
 import type { StreamSocket } from '../../base/env/sockets.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import { BackupService } from '../backup/backup-service.ts';
+import { JobMemory } from '../backup/job-memory.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
@@ -271,7 +272,12 @@ export class QuorateNode {
     const backupHost = { kv: this.kv, env, clusterId: config.clusterId, scratch: ports.scratch };
     this.backups =
       ports.backup &&
-      new BackupService({ ...backupHost, ports: ports.backup, sizes: ports.backupSizes });
+      new BackupService({
+        ...backupHost,
+        ports: ports.backup,
+        sizes: ports.backupSizes,
+        memory: new JobMemory(ports.sqlBudget),
+      });
     this.#sessions = ports.makeSessions(this.kv, () => this.isReady, this.backups);
     this.#sql = new SqlServer(env, withDefaults(this.#sessions, limitsOf(config.settings)), {
       listen: listenAddressesOf(config),

@@ -1,9 +1,11 @@
 /** Checks that backups keep their settings, report only what can be restored, and limit a role that may take them. */
 import { describe, expect, it } from 'vitest';
+import { NodeMemory } from '../../../sql/exec/node-memory.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { MemoryStores } from '../../../src/app/sim/memory-stores.ts';
 import { must } from '../../../src/base/assert.ts';
-import { START_UNIX_MS, linesOf, makeHarness } from '../../support/sql-harness.ts';
+import { memoryBackups } from '../../support/memory-backups.ts';
+import { START_UNIX_MS, linesOf, makeHarness, virtualEnv } from '../../support/sql-harness.ts';
 
 const { signal } = new AbortController();
 const DAY_MS = 86_400_000;
@@ -296,6 +298,33 @@ it.each(['a later chain', 'the same chain', 'another cluster'])(
     expect(await target.run('TABLE t')).toEqual(['7']);
   },
 );
+
+it('charges a job to the SQL budget, and refuses it only while other jobs fill half of that', async () => {
+  const [stores, memory] = [new MemoryStores(), new NodeMemory(8 << 20)];
+  const { kv, time, open } = makeHarness();
+  const backups = memoryBackups(kv, virtualEnv(time), stores, memory);
+  const backUp = (location: string, kind: 'full' | 'incremental') =>
+    backups.backUp(location, { kind }, signal);
+  await backUp('file:a', 'full');
+  await linesOf(
+    await open(),
+    "CREATE TABLE t AS SELECT repeat('x', 100000) FROM generate_series(1, 20)",
+  );
+  let refusal: Promise<undefined> | undefined;
+  stores.fault = ({ kind, path }) => {
+    if (kind !== 'create' || !path.startsWith('file:a/data/')) return undefined;
+    return (refusal ??= (async () => {
+      expect(memory.take(4 << 20)).toBe(false);
+      await expect(backUp('file:b', 'full')).rejects.toThrow('too little memory');
+      return undefined;
+    })());
+  };
+  await backUp('file:a', 'incremental');
+  expect(refusal).toBeDefined();
+  expect(memory.take(8 << 20)).toBe(true);
+  await backUp('file:b', 'full');
+  expect(memory.backupBytes).toBe(0);
+});
 
 it('lists the tables at a time', async () => {
   const { run, column, backUp } = await start();

@@ -346,6 +346,7 @@ async function openNode(
     engine,
     scratch,
     backup: new NodeBackupPorts({ ...config.settings, backupDir }, dir),
+    sqlBudget: memory,
     usage: () => {
       const used = usage();
       const more = { repairsLastDay: repair.countToday, diskUsedBytes: dataSize() };
