@@ -121,6 +121,20 @@ it('has no script that npm runs, or warns about, at installation', () => {
   expect(hooks).toEqual([]);
 });
 
+it('pins every package of the AWS SDK to a release for Node.js 20', () => {
+  const { packages } = JSON.parse(
+    fs.readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8'),
+  ) as {
+    packages: Record<string, { version: string; engines: { node: string } }>;
+  };
+  const sdk = Object.entries(packages).filter(([key]) => /@(aws|aws-sdk|smithy)\//.test(key));
+  expect(sdk).not.toEqual([]);
+  for (const [key, { version, engines }] of sdk) {
+    expect(manifest.dependencies[key.replace('node_modules/', '')], key).toBe(version);
+    expect(engines.node, key).toMatch(/^>=(18|20)\.0\.0$/);
+  }
+});
+
 it('loads every module using only its declared dependencies', () => {
   const programs = /bin\/(?:quorate|call-worker)\.js$|console\/page\//;
   const modules = files.filter((file) => file.endsWith('.js') && !programs.test(file));
