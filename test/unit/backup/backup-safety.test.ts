@@ -301,13 +301,13 @@ it.each(['a later chain', 'the same chain', 'another cluster'])(
 
 it('charges a job to the SQL budget, and refuses it only while other jobs fill half of that', async () => {
   const [stores, memory] = [new MemoryStores(), new NodeMemory(8 << 20)];
-  const { kv, time, open } = makeHarness();
-  const backups = memoryBackups(kv, virtualEnv(time), stores, memory);
+  const harness = makeHarness();
+  const backups = memoryBackups(harness.kv, virtualEnv(harness.time), stores, memory);
   const backUp = (location: string, kind: 'full' | 'incremental') =>
     backups.backUp(location, { kind }, signal);
   await backUp('file:a', 'full');
   await linesOf(
-    await open(),
+    await harness.open(),
     "CREATE TABLE t AS SELECT repeat('x', 100000) FROM generate_series(1, 20)",
   );
   let refusal: Promise<undefined> | undefined;
