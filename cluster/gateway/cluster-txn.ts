@@ -591,7 +591,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
-    if (fence.isUnused === true) {
+    if (fence.isUnused === true || fence.skipsLock === true) {
       await this.#readTs();
       this.reads.addTable(fence.tableId);
     } else await this.lockTable(fence.tableId, options);

@@ -77,7 +77,7 @@ export class TxnFences {
 
   /**
    * Returns the fences that a request on this table must have checked. There are none if the transaction has altered
-   * the table itself: it holds the fence's lock, and may use both the old and the new version.
+   * the table itself: the fence is in its read set, and it may use both the old and the new version.
    */
   fencesToCheck(table: TableFence | undefined): readonly TableFence[] {
     if (table === undefined) return NO_FENCES;

@@ -1,6 +1,6 @@
 /**
- * Writes new versions of descriptors together with their schema fences and dependency edges. A schema change consists of
- * ordinary writes in an ordinary transaction. They commit or roll back with it, and its later statements see them.
+ * Writes new versions of descriptors together with their schema fences and dependency edges. A schema change consists
+ * of ordinary writes in an ordinary transaction. They commit or roll back with it, and its later statements see them.
  */
 import type { Steps } from '../../src/base/steps.ts';
 import { wait } from '../../src/base/steps.ts';
@@ -26,7 +26,7 @@ import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-id
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { ROLES_KEY } from '../catalog/store/txn-catalog.ts';
 import { updateGraph } from './dependency-graph.ts';
-import { asMember, checkMemberChange } from './extension-members.ts';
+import { asMember, checkMemberChange, isScriptMember } from './extension-members.ts';
 import { checkFencedTable } from './fenced-tables.ts';
 import type { CatalogObject, ObjectSource } from './object-kind.ts';
 import { findObject } from './object-kind.ts';
@@ -172,11 +172,15 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const isAltered = known !== undefined && changed.kind === 'table';
     if (isAltered && this.ports.isChanging(id) && !isSameShape(known, changed))
       this.requireNotInUse(changed, 'alter');
+    // Any role may reference `coord.leases`, and its open transaction must not block leases and locks. So such changes
+    // wait only for each other, and lock the table at their commit (member-commit.ts).
+    const skipsLock = isAltered && isScriptMember(known) && isSameShape(known, changed);
+    if (skipsLock) yield* wait(txn.lock([catalog.keys.descriptor(id)], undefined, lock));
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
     yield* wait(
       txn.bumpFence(
-        { tableId: id, version, keepsReads: isAltered && onlyAdds(known, changed) },
+        { tableId: id, version, keepsReads: isAltered && onlyAdds(known, changed), skipsLock },
         lock,
       ),
     );

@@ -409,7 +409,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
     const { tableId } = fence;
-    await this.#lockKey(fenceKey(tableId, '' as Key), options);
+    if (fence.skipsLock !== true) await this.#lockKey(fenceKey(tableId, '' as Key), options);
     const before = this.#fences.get(tableId);
     this.#tables.add(tableId);
     if (this.#kv.hasFenceChanged(tableId, this.#snapshot(), TS_MAX)) this.#moveSnapshot();

@@ -2,8 +2,7 @@
  * Renews leases. The renewals that arrive at a node while one transaction is running share the next one.
  *
  * A renewal reads the lease and writes its row of `coord.lease_renewals` without a lock. It never writes
- * `coord.leases`. So it does not conflict with readers of the lease, and does not wait for a transaction that adds a
- * foreign key to that table.
+ * `coord.leases`. So it does not conflict with readers of the lease.
  */
 import { must } from '../../../src/base/assert.ts';
 import { untilAborted } from '../../../src/base/cancellation.ts';

@@ -217,8 +217,8 @@ export class TableRewrite implements SchemaRows {
 
   /**
    * Checks a new foreign key against all existing rows. No other transaction can write to either table until this one
-   * ends, so the referenced rows are dropped from the read set. Rows of referenced partitions stay in it, because this
-   * transaction may not hold their schema fences yet.
+   * ends, so the referenced rows are dropped from the read set. Rows of referenced partitions and leases stay in it,
+   * because this transaction may not have locked their tables yet.
    */
   *verifyForeignKey(
     table: TableDescriptor,
@@ -243,7 +243,8 @@ export class TableRewrite implements SchemaRows {
       const found = yield* link.haveRows(txn, [...wanted.keys()]);
       const missing = [...wanted.values()].find((_, i) => found[i] !== true);
       if (missing !== undefined) throw link.notPresent(missing, format);
-      if (tree === undefined) txn.forgetReads({ readCount }, tableSpan(referenced.id));
+      if (tree === undefined && referenced.extensionOid === undefined)
+        txn.forgetReads({ readCount }, tableSpan(referenced.id));
     });
   }
 

@@ -24,6 +24,7 @@ import { asOfTimestamp } from '../run/as-of-time.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { changeSetting, joinMessage } from './setting-statements.ts';
+import { lockChangedMembers } from './member-commit.ts';
 import { commitIfRolesAllow, writeRoleEdits } from './role-commit.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
@@ -270,6 +271,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       beforeNotify = block.txn.mark();
       yield* ctx.notifications.beforeCommit(block.txn);
     }
+    if (block.catalog.hasChanged) yield* lockChangedMembers(block);
     const { hasWrites } = block.txn;
     const ts =
       roles?.hasPendingConditions === true

@@ -68,6 +68,11 @@ export interface NewFence extends TableFence {
   readonly isUnused?: boolean;
   /** Sends the cache invalidation despite `isUnused`, because a new name may hide a cached one in the search path. */
   readonly isAnnounced?: boolean;
+  /**
+   * Takes no table lock, so other transactions keep writing under the previous version until the commit. The caller
+   * must keep in its read set all rows that the change depends on.
+   */
+  readonly skipsLock?: boolean;
 }
 
 export interface ScanOptions {
