@@ -1,6 +1,6 @@
 /** The calls of the privilege matrix for coordination, replication and backups, each with the rights that it needs. */
 import { serialize } from 'pg-protocol';
-import type { EtcdCall, LeaderResponse, LeaseId } from '../../src/app/etcd/etcd-api.ts';
+import type { EtcdApi, EtcdCall, LeaderResponse, LeaseId } from '../../src/app/etcd/etcd-api.ts';
 import type { EtcdServices } from '../../src/app/etcd/services/etcd-services.ts';
 import { must } from '../../src/base/assert.ts';
 import { bytes, modifiedAt, put, range, remove, watching } from '../support/etcd-requests.ts';
@@ -121,7 +121,10 @@ const createSlot = (name: string): string =>
   `SELECT pg_create_logical_replication_slot('${name}', 'test_decoding')`;
 const withSlot: Step = (s) => s.admin(createSlot(s.name));
 
-const ETCD_CALLS: Readonly<Record<string, AccessCall>> = {
+/** The type requires an entry for each call of the API. Status needs only the login, which the server checks. */
+const ETCD_CALLS: Readonly<
+  Record<Capitalize<Exclude<keyof EtcdApi, 'status'>> | `${string} ${string}`, AccessCall>
+> = {
   Range: call(READ, (s) => s.api.range(range(s.name), s.ann)),
   Put: call(PUT, (s) => s.api.put(put(s.name, ''), s.ann)),
   'Put with prev_kv': call([...PUT, ...READ], (s) =>
@@ -131,7 +134,8 @@ const ETCD_CALLS: Readonly<Record<string, AccessCall>> = {
   'DeleteRange with prev_kv': call([...DELETE, ...READ], (s) =>
     s.api.deleteRange(remove(s.name, true), s.ann),
   ),
-  'Txn with a nested branch that does not run': call([...READ, ...DELETE], (s) => {
+  // The nested branch does not run.
+  Txn: call([...READ, ...DELETE], (s) => {
     const requestTxn = {
       compare: [],
       success: [{ requestDeleteRange: remove(s.name) }],
@@ -153,6 +157,7 @@ const ETCD_CALLS: Readonly<Record<string, AccessCall>> = {
     s.api.leaseTimeToLive({ id: s.lease, keys: true }, s.ann),
   ),
   Lock: call(ALL, (s) => s.api.lock(candidacy(s, s.lease), s.ann)),
+  Campaign: call(ALL, (s) => s.api.campaign(candidacy(s, s.lease), s.ann)),
   Unlock: call(DELETE, (s) => s.api.unlock({ key: bytes(s.name) }, s.ann)),
   Leader: call(READ, (s) => s.api.leader({ name: bytes(s.name) }, s.ann), campaignAsRoot),
   Proclaim: call([...READ, ...PUT], (s) =>
@@ -171,7 +176,7 @@ const ETCD_CALLS: Readonly<Record<string, AccessCall>> = {
     (s) => s.api.campaign(candidacy(s, s.lease), s.ann),
     resignAsRoot,
   ),
-  'an open Watch': {
+  Watch: {
     needs: READ,
     async begin(s) {
       const watch = new WatchClient(s.api, s.ann);
@@ -184,7 +189,7 @@ const ETCD_CALLS: Readonly<Record<string, AccessCall>> = {
       };
     },
   },
-  'an open Observe': {
+  Observe: {
     needs: READ,
     async begin(s) {
       const leaders = new Received<LeaderResponse>();
@@ -198,7 +203,7 @@ const ETCD_CALLS: Readonly<Record<string, AccessCall>> = {
       };
     },
   },
-  'an open LeaseKeepAlive': {
+  LeaseKeepAlive: {
     needs: [...ETCD, 'lease owner'],
     async begin(s) {
       const renewals = new Received<LeaseId>();
@@ -234,6 +239,8 @@ const COORD_CALLS: Readonly<Record<string, AccessCall>> = {
   transaction_outcome: call(FUNCTION, (s) =>
     s.sql(`SELECT coord.transaction_outcome('${s.name}')`),
   ),
+  revision: call(FUNCTION, (s) => s.sql('SELECT coord.revision()')),
+  last_revision: call(FUNCTION, (s) => s.sql('SELECT coord.last_revision()')),
   'the table of outcomes': call(['coord usage'], (s) => s.sql('TABLE coord.outcomes')),
   'a waiting lock': waiting(
     LOCK,
@@ -275,6 +282,16 @@ const SLOT_CALLS: Readonly<Record<string, AccessCall>> = {
   'reading a slot': call(
     ['replication'],
     (s) => s.sql(`SELECT pg_logical_slot_peek_changes('${s.name}', NULL, NULL)`),
+    withSlot,
+  ),
+  'advancing a slot': call(
+    ['replication'],
+    (s) => s.sql(`SELECT pg_replication_slot_advance('${s.name}', pg_current_wal_lsn())`),
+    withSlot,
+  ),
+  'copying a slot': call(
+    ['replication'],
+    (s) => s.sql(`SELECT pg_copy_logical_replication_slot('${s.name}', '${s.name}copy')`),
     withSlot,
   ),
   'dropping a slot': call(
@@ -330,6 +347,8 @@ const BACKUP_STATEMENTS: readonly (readonly [Right, string])[] = [
   ['backup', `SHOW BACKUPS IN 'file:nightly'`],
   ['backup', `VERIFY BACKUP 'file:nightly'`],
   ['superuser', `BACKUP TO 'file:elsewhere'`],
+  ['superuser', `CANCEL BACKUP 'file:nightly'`],
+  ['superuser', `RESTORE DATABASE quorate AS copy FROM 'file:nightly'`],
   ['superuser', `SHOW BACKUP TABLES IN 'file:nightly'`],
   ['superuser', `RESTORE TABLE app.t AS app.copy FROM 'file:nightly'`],
 ];

@@ -4,6 +4,7 @@
  * waits date from before the change.
  */
 import { expect, it } from 'vitest';
+import { coordScript } from '../../sql/session/coord/all-functions.ts';
 import { must } from '../../src/base/assert.ts';
 import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { ACCESS_CALLS, type Right, type Scene } from './access-calls.ts';
@@ -112,4 +113,13 @@ it.each(DENIALS)('refuses the calls that need %s after %s', async (right, denial
     if (verdict !== (isNeeded ? 'refused' : 'allowed')) wrong.push(`${name}: ${verdict}`);
   }
   expect(wrong).toEqual([]);
+});
+
+it('has a call for every function of the extension', () => {
+  const symbols = [...coordScript().matchAll(/LANGUAGE internal AS '(\w+)'/g)].map(
+    ([, name]) => name,
+  );
+  const words = ACCESS_CALLS.flatMap(([name]) => name.split(' '));
+  expect(words).toEqual(expect.arrayContaining(symbols));
+  expect(symbols).toContain('watch');
 });
