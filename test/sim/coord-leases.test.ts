@@ -170,7 +170,7 @@ describe('the expiry of leases', () => {
     async (how) => {
       const coord = await CoordSetting.start(`${MEMBERS} CREATE TABLE busy AS SELECT 0 AS n;
       CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-        PERFORM n FROM busy; PERFORM pg_sleep(4); RETURN NULL; END $$;
+        PERFORM n FROM busy; PERFORM pg_sleep(3.5); RETURN NULL; END $$;
       CREATE TRIGGER t AFTER DELETE ON members EXECUTE FUNCTION f()`);
       const [client, writer] = [await coord.connect(1), await coord.connect(2)];
       const lease = await client.ask(`SELECT coord.grant_lease('${how === 'expiry' ? 2 : 999} s')`);

@@ -121,12 +121,15 @@ export class DeferredConstraints {
   }
 
   /**
-   * Removes and returns the groups that are due: all of them at COMMIT, otherwise those whose constraint is no longer
-   * deferred.
+   * Removes and returns the groups that are due: those whose constraint is no longer deferred, or all at COMMIT. The
+   * groups that are always deferred come in a later call, so that no user's trigger runs while they hold their lock.
    */
   take(isCommitting: boolean): DueEvents | undefined {
-    const isDue = ({ deferral }: PendingEvents): boolean =>
-      isCommitting || !this.isDeferred(deferral.constraint);
+    const isLast = ({ deferral }: PendingEvents): boolean =>
+      deferral.constraint.isAlwaysDeferred === true;
+    const hasOnlyLast = this.#pending.every(isLast);
+    const isDue = (group: PendingEvents): boolean =>
+      isCommitting ? hasOnlyLast || !isLast(group) : !this.isDeferred(group.deferral.constraint);
     const groups = this.#pending.filter(isDue);
     if (groups.length === 0 || this.#events === undefined) return undefined;
     this.#pending = this.#pending.filter((each) => !isDue(each));

@@ -2,20 +2,25 @@
  * Deletes the ephemeral rows of a lease within the transaction that revokes it.
  *
  * Any role may reference `coord.leases`, so the deletion can run code that the caller has no reason to trust. It runs
- * in a nested session, which shares the caller's transaction but not its user, query, settings, cursors, temporary
- * tables or fencing tokens. If the deletion fails or is slow, it is undone and the caller's transaction continues.
+ * in a nested session, which shares the caller's transaction but not its user, query, cursors, temporary tables or
+ * fencing tokens. If the deletion fails or is slow, it is undone and the caller's transaction continues.
  */
 import { cancellationOf } from '../../../src/base/cancellation.ts';
-import { isAbort, KvError } from '../../../src/base/kv/kv-errors.ts';
+import { isAbort } from '../../../src/base/kv/kv-errors.ts';
 import type { Steps } from '../../../src/base/steps.ts';
-import { notSupported, queryCanceled, SqlError } from '../../errors/sql-error.ts';
+import { notSupported, queryCanceled } from '../../errors/sql-error.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { checkDeferred } from '../statements/deferred-checks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { deleteLeases, dropPrivileges } from './internal-statements.ts';
 
-/** The time limit of the deletion. It also gets at most half of the caller's `statement_timeout`. */
-const CASCADE_MS = 5000;
+/**
+ * The time limit of the deletion, which leaves time for an automatic retry after a conflict. It also gets at most half
+ * of the caller's `statement_timeout`.
+ */
+const CASCADE_MS = 4000;
+/** A trigger may revoke further leases, and each level opens a session. */
+const TRIGGER_DEPTH_MAX = 32;
 
 export interface CascadeResult {
   readonly isDeleted: boolean;
@@ -30,13 +35,15 @@ export function* tryCascade(ctx: SessionContext, id: bigint): Steps<CascadeResul
   const { txn, catalog } = outer;
   const { coord, env } = ctx.shared;
   const leases = coord.leasesOf(catalog.database);
-  if (!leases.mayCascadeAgain(id)) return NOT_DELETED;
+  if (ctx.triggers.depth >= TRIGGER_DEPTH_MAX || !leases.mayCascadeAgain(id)) return NOT_DELETED;
   const startMs = env.clock.monotonicMs();
-  const { statementTimeoutMs, lockTimeoutMs } = ctx.settings.config;
+  const { clientUser, statementTimeoutMs, lockTimeoutMs } = ctx.settings.config;
   const [mark, notificationCount] = [txn.mark(), ctx.notifications.count];
   const changedBefore = new Map(outer.changes.byTable);
   const nested = ctx.openNested();
   const inner = nested.ctx.beginBlock(false, { within: outer });
+  nested.ctx.triggers.depth = ctx.triggers.depth;
+  nested.ctx.triggers.shareSettings(clientUser.oid, ctx.settings.applicationValues());
   const limitMs = Math.min(CASCADE_MS, statementTimeoutMs / 2 || Infinity);
   const timer = env.scheduler.after(limitMs, () =>
     nested.abort(queryCanceled('the deletion took too long')),
@@ -54,10 +61,10 @@ export function* tryCascade(ctx: SessionContext, id: bigint): Steps<CascadeResul
     return { isDeleted: true, hasWrittenKeys: inner.hasUnchecked };
   } catch (error) {
     ctx.signal.throwIfAborted();
-    if (isAbort(error) || !(error instanceof SqlError || error instanceof KvError)) throw error;
+    // The background deletion repeats any other error, and logs it.
+    if (isAbort(error)) throw error;
+    // TXN-26: the reads stay, because the caller learns that the deletion has failed.
     txn.rollbackTo(mark);
-    // The caller learns only that the deletion was put off, which does not depend on any data being current.
-    txn.forgetReads(mark);
     ctx.notifications.undoSince(notificationCount);
     return NOT_DELETED;
   } finally {

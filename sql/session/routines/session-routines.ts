@@ -58,4 +58,6 @@ export interface SessionTriggers extends TriggerHost {
   noteWritten(tableId: number): void;
   /** Records that a statement in a routine may have changed the schema. */
   noteSchemaChange(): void;
+  /** Gives a role's settings to the restricted operations of the table owners that have that role's privileges. */
+  shareSettings(roleOid: number, values: readonly (readonly [string, string])[]): void;
 }

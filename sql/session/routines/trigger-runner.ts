@@ -3,7 +3,8 @@ import { must } from '../../../src/base/assert.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import type { KvReads } from '../../../src/base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { ownerOf } from '../../catalog/roles/role-privileges.ts';
+import { ownerOf, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
@@ -20,9 +21,10 @@ import {
 import type { SessionTriggers } from './session-routines.ts';
 
 const CONDITIONS = new TriggerConditions();
-/** The settings of each table's restricted operation, and the table of each such list. */
-const OWNER_SETTINGS = new WeakMap<TableDescriptor, readonly (readonly [string, string])[]>();
+/** Maps the settings of a restricted operation to its table. */
 const TABLES = new WeakMap<object, TableDescriptor>();
+
+type SettingValues = readonly (readonly [string, string])[];
 
 export class TriggerRunner implements SessionTriggers {
   depth = 0;
@@ -34,6 +36,9 @@ export class TriggerRunner implements SessionTriggers {
   readonly #written = new WeakMap<object, Map<number, number>>();
   /** The depth of routine calls at which `asTableOwners` is running a statement. */
   #ownersDepth: number | undefined;
+  /** The settings of each table's restricted operation. */
+  #ownerSettings: WeakMap<TableDescriptor, SettingValues> | undefined;
+  #shared: { readonly roleOid: number; readonly values: SettingValues } | undefined;
 
   constructor(ctx: SessionContext) {
     this.#ctx = ctx;
@@ -72,20 +77,33 @@ export class TriggerRunner implements SessionTriggers {
     this.schemaEpoch++;
   }
 
+  shareSettings(roleOid: number, values: SettingValues): void {
+    this.#shared = { roleOid, values };
+  }
+
   hasWritten(tableId: number, sinceCount: number): boolean {
     return (this.#written.get(must(this.#ctx.block))?.get(tableId) ?? 0) > sinceCount;
   }
 
   *asOwnerOf(table: TableDescriptor, isRestricted = this.firesAsOwner): Steps<() => void> {
     // Load the roles first, because the session may not have the owner cached yet.
-    yield* must(this.#ctx.block).catalog.roles();
+    const roles = yield* must(this.#ctx.block).catalog.roles();
     const { settings } = this.#ctx;
     if (!isRestricted) return settings.enter(table, [], ownerOf(table));
-    const path = `pg_catalog, ${quoteIdentifier(table.schema)}, pg_temp`;
-    const values = OWNER_SETTINGS.get(table) ?? [['search_path', path]];
-    OWNER_SETTINGS.set(table, values);
-    TABLES.set(values, table);
+    const values = this.#ownerSettings?.get(table) ?? this.#newOwnerSettings(table, roles);
     return settings.enterRestricted(values, ownerOf(table), values);
+  }
+
+  #newOwnerSettings(table: TableDescriptor, roles: RolesDescriptor): SettingValues {
+    const shared = this.#shared;
+    const isTrusted =
+      shared !== undefined &&
+      privilegesOfRole(roles, ownerOf(table)).hasPrivilegesOf(shared.roleOid);
+    const path = `pg_catalog, ${quoteIdentifier(table.schema)}, pg_temp`;
+    const values: SettingValues = [...(isTrusted ? shared.values : []), ['search_path', path]];
+    (this.#ownerSettings ??= new WeakMap()).set(table, values);
+    TABLES.set(values, table);
+    return values;
   }
 
   *#asOwner<T>(table: TableDescriptor, steps: Steps<T>): Steps<T> {

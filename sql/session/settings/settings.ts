@@ -94,6 +94,13 @@ const ENTRY_BYTES = 48;
 const NO_VALUES: Values = new Map();
 /** Per-transaction settings. One that is not set takes its value from the matching `default_...` setting. */
 const BLOCK_SETTINGS = ['transaction_isolation', 'transaction_read_only', 'transaction_deferrable'];
+const FORMAT_SETTINGS = [
+  'timezone',
+  'datestyle',
+  'intervalstyle',
+  'extra_float_digits',
+  'bytea_output',
+];
 
 export class Settings {
   readonly #login: string;
@@ -216,6 +223,15 @@ export class Settings {
     return [...(isKept ? ['NO_RESET_ALL'] : []), ...(isShown ? [] : ['NO_SHOW_ALL'])];
   }
 
+  /** Returns the custom settings, `application_name`, the time zone and the output formats. */
+  applicationValues(): readonly (readonly [string, string])[] {
+    const custom = [...this.#customNames.keys()].filter((name) => this.get(name) !== undefined);
+    return [...custom, 'application_name', ...FORMAT_SETTINGS].map((name) => [
+      name,
+      this.show(name),
+    ]);
+  }
+
   reported(): readonly (readonly [string, string])[] {
     return REPORTED_SETTINGS.map(({ name }) => [name, this.show(name)]);
   }
@@ -324,7 +340,7 @@ export class Settings {
     const leave = this.enter(object, values, owner, { object, owner });
     return () => {
       leave();
-      this.rollbackTo(mark);
+      this.rewind(mark);
     };
   }
 
