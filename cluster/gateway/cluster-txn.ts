@@ -506,10 +506,16 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return conflict;
   }
 
-  revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined> {
+  revalidate(
+    spans: readonly Span[],
+    from: Timestamp,
+    to: Timestamp,
+    looksBack?: boolean,
+  ): Promise<Change | undefined> {
     return revalidate(this.#services, spans, {
       from,
       to,
+      looksBack,
       options: this.#sendOptions(),
       check: (reply) => this.check(reply),
     });
@@ -706,7 +712,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     const to = this.snapshot.ts ?? ts;
     if (to <= ts) return undefined;
     try {
-      const change = await this.revalidate(this.reads.scansOf(tableIds), ts, to);
+      const change = await this.revalidate(this.reads.scansOf(tableIds), ts, to, true);
       return change && this.reads.conflictAt(change.key);
     } catch (error) {
       // Only the snapshot is protected from garbage collection, and `ts` is older.

@@ -134,7 +134,9 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       writeSpans(out, request.spans);
       out.f64(request.fromTs);
       out.f64(request.toTs);
-      if (hasFilters(request.spans)) writeFilters(out, request.spans);
+      if (!hasFilters(request.spans)) return;
+      writeFilters(out, request.spans);
+      if (request.looksBack === true) out.u8(1);
       return;
     case 'resolve':
       out.u8(RESOLVE);
@@ -216,6 +218,7 @@ export function readRequest(reader: ByteReader): RangeRequest {
         spans: reader.remaining === 0 ? spans : readFilters(reader, spans),
         fromTs,
         toTs,
+        looksBack: reader.remaining === 0 ? undefined : reader.u8() === 1,
       };
       return body;
     }

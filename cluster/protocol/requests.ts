@@ -150,6 +150,11 @@ export interface RevalidateRequest extends Routed {
   readonly spans: readonly FilteredRead[];
   readonly fromTs: Timestamp;
   readonly toTs: Timestamp;
+  /**
+   * True if the spans were read at `toTs`, and the question is whether they looked the same at `fromTs`. No snapshot
+   * moves, so a changed index entry can be judged by its row (TXN-20).
+   */
+  readonly looksBack?: boolean | undefined;
 }
 
 export interface Write {

@@ -49,6 +49,24 @@ it.each([
   expect(await withBroken('TXN-27', outcome)).toBe('COMMIT, SELECT 1 105');
 });
 
+it.each([
+  ['another flag', 'b', 'COMMIT'],
+  ['the same flag', 'a', '40001'],
+])('judges the index entry of %s by its row after now() was used', async (_what, flag, end) => {
+  const { at, one, other } = await start();
+  await at.all(one, [
+    'CREATE TABLE rules (id int PRIMARY KEY, stage text, flag text, at timestamptz DEFAULT now())',
+    'CREATE INDEX ON rules (stage)',
+    'SET read_reservations = off',
+    'BEGIN',
+    `INSERT INTO rules VALUES (1, 'test', 'a') RETURNING at`,
+    `SELECT count(at) > 0 FROM rules WHERE stage = 'test' AND flag = 'a'`,
+  ]);
+  await at.all(other, [`INSERT INTO rules VALUES (2, 'test', '${flag}')`, add(1)]);
+  // The lock moves the snapshot past the new entry.
+  expect((await at.all(one, [`${add(1)} RETURNING 1`, 'COMMIT'])).join()).toContain(end);
+});
+
 it('moves now() up to the rows that an earlier statement has read, and then keeps it', async () => {
   const { at, one, other } = await start();
   await at.all(one, ['CREATE TABLE log (at timestamptz DEFAULT now())', 'BEGIN']);

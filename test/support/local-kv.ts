@@ -375,7 +375,7 @@ export class LocalKv implements KvClient, LocalStore {
       (this.#versions.get(key) ?? []).filter(({ ts }) => ts > from && ts <= to);
     const versionsOf: VersionsOf = (key) =>
       [this.read(key, from), ...newer(key)].map((version) => version?.value ?? undefined);
-    // Only a commit, which validates up to `TS_MAX`, may judge an index entry by its row.
+    // A snapshot move may not judge an index entry by its row. The other checks validate up to `TS_MAX`.
     const indexedRows = to === TS_MAX ? new Set<Key>() : undefined;
     for (const [key] of this.#versions.entries(read.start)) {
       if (key >= read.end) break;

@@ -15,6 +15,8 @@ import { MOVED_PAUSE_MS, MOVES_MAX } from '../txn-services.ts';
 export interface Revalidation {
   readonly from: Timestamp;
   readonly to: Timestamp;
+  /** See `RevalidateRequest.looksBack`. */
+  readonly looksBack?: boolean | undefined;
   readonly options: SendOptions;
   /** Throws if the reply is an error, such as a snapshot that is too old. */
   readonly check: (reply: RangeReply) => void;
@@ -29,7 +31,7 @@ export interface Change {
 export async function revalidate(
   { router, env }: Pick<TxnServices, 'router' | 'env'>,
   spans: readonly Span[],
-  { from, to, options, check }: Revalidation,
+  { from, to, looksBack, options, check }: Revalidation,
 ): Promise<Change | undefined> {
   let left = [...spans];
   for (let moves = 0; left.length > 0;) {
@@ -41,7 +43,7 @@ export async function revalidate(
       (span) => spanContains(descriptor, span.start) && span.end <= descriptor.end,
     );
     const here = isAll ? left : left.flatMap((span) => filteredWithin(span, descriptor) ?? []);
-    const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to } as const;
+    const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to, looksBack } as const;
     const reply = await router.send(descriptor, request, options);
     check(reply);
     if (reply.kind === 'revalidated') {

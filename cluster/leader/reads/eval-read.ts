@@ -146,7 +146,9 @@ export function revalidate(
   }
   // Check the schema fences too. After a schema change such as TRUNCATE, the table's rows may be under different keys.
   const fences = replica.fences.tablesOf(request.spans);
-  const reads = unsettledReads(replica, leader.pending, { reads: request.spans, fromTs });
+  const indexedRows = request.looksBack === true ? new Set<Key>() : undefined;
+  const asked = { reads: request.spans, fromTs };
+  const reads = unsettledReads(replica, leader.pending, asked, indexedRows);
   const spans = [...reads, ...replica.fences.spansOf(fences)];
   const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
   const blocked = admitRead(replica, leader, toTs, [], {

@@ -5,11 +5,18 @@ import { key, pointSpan } from '../../../../src/base/span.ts';
 import { TS_ZERO } from '../../../../src/base/timestamp.ts';
 import type { FilteredRead } from '../../../../src/base/kv/read-filter.ts';
 
-function encoded(filters: readonly FilteredRead['filter'][]): Buffer {
+function encoded(filters: readonly FilteredRead['filter'][], looksBack?: boolean): Buffer {
   const spans = filters.map((filter, i) => ({ ...pointSpan(key(String(i))), filter }));
   const out = new ByteWriter();
   const route = { rangeId: 1, generation: 1 };
-  writeRequest(out, { kind: 'revalidate', ...route, spans, fromTs: TS_ZERO, toTs: TS_ZERO });
+  writeRequest(out, {
+    kind: 'revalidate',
+    ...route,
+    spans,
+    fromTs: TS_ZERO,
+    toTs: TS_ZERO,
+    looksBack,
+  });
   return out.copy();
 }
 
@@ -32,6 +39,13 @@ describe('read filters in a request', () => {
   it('follow the bytes that an older release reads', () => {
     const plain = encoded([undefined]);
     expect(encoded([ofSize(3)]).subarray(0, plain.length)).toEqual(plain);
+  });
+
+  it('can be followed by the mark of a look back, which an older release ignores', () => {
+    const [plain, marked] = [encoded([ofSize(3)]), encoded([ofSize(3)], true)];
+    expect(marked.subarray(0, -1)).toEqual(plain);
+    expect(readRequest(new ByteReader(plain))).toMatchObject({ looksBack: undefined });
+    expect(readRequest(new ByteReader(marked))).toMatchObject({ looksBack: true });
   });
 
   it('are left out beyond the size limit', () => {
