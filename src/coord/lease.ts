@@ -11,6 +11,8 @@ const DEFAULT_TTL_MS = 10_000;
 const RENEWALS_PER_TTL = 3;
 /** A renewal that hangs is given up early enough to try a few other connections. */
 const RENEWAL_TIMEOUT = { ttlShare: 1 / 6, minMs: 750, maxMs: 10_000 };
+/** A revocation may wait for a failover or for ephemeral rows. A short TTL must not turn that wait into an error. */
+const REVOKE_WAIT_MIN_MS = 8000;
 
 export interface Fence {
   readonly name: string;
@@ -117,8 +119,9 @@ export class KeptLease {
   }
 
   async #revoke(): Promise<void> {
+    const waitMs = this.signal.aborted ? this.ttlMs : Math.max(this.ttlMs, REVOKE_WAIT_MIN_MS);
     this.#end('was revoked');
-    const signal = AbortSignal.timeout(Math.ceil(Math.min(this.ttlMs, GIVE_UP_MS)));
+    const signal = AbortSignal.timeout(Math.ceil(Math.min(waitMs, GIVE_UP_MS)));
     try {
       await onAnyConnection(this.#pool, { signal, onRetry: this.#onRetry }, (connection) =>
         connection.ask('SELECT coord.revoke_lease($1)::text', [`${this.id}`]),
