@@ -364,7 +364,9 @@ export class Timeline {
     const untilMs = isWanted && this.#followsReal ? this.#nextAlarmMs : Infinity;
     if (this.#sleep?.untilMs !== untilMs) this.#cancelSleep();
     if (untilMs === Infinity) return;
-    this.#sleep ??= { untilMs, timer: setRealTimeout(this.#onSlept, untilMs - this.#nowMs) };
+    // Node.js 24 prints a warning for a negative delay.
+    const delayMs = Math.max(0, untilMs - this.#nowMs);
+    this.#sleep ??= { untilMs, timer: setRealTimeout(this.#onSlept, delayMs) };
     if (this.#waitingCount === 0) this.#sleep.timer.unref();
     else this.#sleep.timer.ref();
   }

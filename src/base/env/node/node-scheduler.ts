@@ -53,9 +53,10 @@ function runAll(due: readonly Task[], keep: (left: readonly Task[]) => void): vo
   }
 }
 
+/** A deadline that has passed gives a negative delay, for which Node.js 24 would print a warning. */
 export const nodeScheduler: Scheduler = {
   after(delayMs, fn) {
-    const timer = setTimeout(fn, delayMs);
+    const timer = setTimeout(fn, Math.max(0, delayMs));
     timer.unref();
     return { cancel: () => clearTimeout(timer) };
   },
@@ -77,10 +78,13 @@ export const nodeScheduler: Scheduler = {
         clearTimeout(timer);
         reject(asError(signal?.reason));
       };
-      const timer = setTimeout(() => {
-        signal?.removeEventListener('abort', onAbort);
-        resolve();
-      }, delayMs);
+      const timer = setTimeout(
+        () => {
+          signal?.removeEventListener('abort', onAbort);
+          resolve();
+        },
+        Math.max(0, delayMs),
+      );
       timer.unref();
       signal?.addEventListener('abort', onAbort, { once: true });
     });
