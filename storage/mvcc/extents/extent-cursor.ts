@@ -48,6 +48,7 @@ export class ExtentCursor implements EngineCursor {
   constructor(engine: ExtentEngine, snapshot: ExtentSnapshot, span: Span, options: IterateOptions) {
     const { start, end } = headSpan(span);
     this.#isReverse = options.reverse === true;
+    // A property that is added after a spread would give each object a hidden class of its own.
     this.#loose = new Lookahead(
       engine.loose.iterate(start, end, Object.assign({}, options, { snapshot: snapshot.loose })),
     );
