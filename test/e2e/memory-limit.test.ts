@@ -3,22 +3,17 @@
  * statement of an unprivileged role must either succeed or fail with 53200, and the node must keep serving. The
  * same applies to etcd's calls and their errors.
  */
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
-import { heapFlags } from '../../src/app/node/memory-shares.ts';
 import { EtcdFlood, TOO_MANY } from '../support/etcd-floods.ts';
 import { freePort } from '../support/free-ports.ts';
-import { ProcessCluster } from '../support/process-cluster.ts';
+import { hasPrlimit, startCapped } from '../support/memory-cap.ts';
+import type { ProcessCluster } from '../support/process-cluster.ts';
 
 const MIB = 2 ** 20;
-const BUDGET_BYTES = 512 * MIB;
-/** Allowance for thread stacks. The limit counts their full mapped size, although little of it is used. */
-const STACKS_BYTES = 128 * MIB;
-const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
 
 /** Returns an SQL expression for a string of about `bytes` bytes that is fully allocated and differs for each `g`. */
 const wide = (bytes: number): string => `upper(repeat('x', ${bytes}) || g)`;
@@ -54,15 +49,7 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
     backupDir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backups-'));
     const etcdPort = await freePort();
     flood = new EtcdFlood(etcdPort);
-    cluster = await ProcessCluster.start({
-      nodes: 1,
-      flags: ['--memory', '512MiB', '--backup-dir', backupDir, '--etcd-port', String(etcdPort)],
-      prepare: () =>
-        Promise.resolve({
-          prefix: ['prlimit', `--data=${BUDGET_BYTES + STACKS_BYTES}`],
-          environment: { NODE_OPTIONS: heapFlags(BUDGET_BYTES).join(' ') },
-        }),
-    });
+    cluster = await startCapped(1, ['--backup-dir', backupDir, '--etcd-port', String(etcdPort)]);
     admin = await cluster.connect(1);
     await admin.query('CREATE ROLE ann');
   });
