@@ -200,6 +200,14 @@ it('an idle location has a restorable point while its store is down, but none on
   expect(await afterCheck()).toBe('damaged');
 });
 
+it('CANCEL BACKUP returns once the marker of the job is gone', async () => {
+  const { stores, run, backUp } = await start(10);
+  await backUp('WITH (continuous)');
+  stores.fault = ({ kind }) => (kind === 'remove' ? { stallMs: 200 } : undefined);
+  await run("CANCEL BACKUP 'file:b'");
+  expect([...stores.objects.keys()].filter((path) => path.includes('/jobs/'))).toEqual([]);
+});
+
 it('a full store or a cancelled statement leaves no file, job or protection', async () => {
   const { world, stores, client, jobs, backUp, protections } = await start(7);
   const left = async (): Promise<unknown[]> => [

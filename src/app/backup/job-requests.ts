@@ -30,6 +30,8 @@ const POLL_MS = 200;
 const UNAVAILABLE_MS = 30_000;
 /** How long a restore waits for a continuous job to write the requested time. */
 const CATCH_UP_MS = 20_000;
+/** How long CANCEL BACKUP waits for the store, which may be the reason for the cancellation. */
+const MARKER_WAIT_MS = 500;
 
 export class JobRequests {
   /** Set when the node is shutting down. A statement that ends then leaves its job to the other nodes. */
@@ -111,9 +113,8 @@ export class JobRequests {
     await this.#scheduler.stopRun(location);
     await this.#host.kv.protections.release(protectionOwner(location), signal);
     await this.#scheduler.announce();
-    // The statement does not wait for the store, which may be the reason for the cancellation.
-    void this.#removeMarker(removed);
-    void this.#removeMarker(removed?.pending?.previous);
+    const removals = [removed, removed?.pending?.previous].map((job) => this.#removeMarker(job));
+    await this.#scheduler.atMostBriefly(Promise.all(removals), MARKER_WAIT_MS);
     return removed !== undefined;
   }
 

@@ -113,9 +113,9 @@ export class JobScheduler {
   }
 
   /** Waits for a clean-up, but not for long, because the store may not be answering. */
-  async atMostBriefly(cleanUp: Promise<void>): Promise<void> {
+  async atMostBriefly(cleanUp: Promise<unknown>, waitMs = STOP_WAIT_MS): Promise<void> {
     const timeout = new AbortController();
-    await Promise.race([cleanUp, sleep(this.#host.env, STOP_WAIT_MS, timeout.signal)]);
+    await Promise.race([cleanUp, sleep(this.#host.env, waitMs, timeout.signal)]);
     timeout.abort();
   }
 
