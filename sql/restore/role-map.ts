@@ -35,23 +35,30 @@ export function rolesByName(restore: Restore, live: RolesDescriptor, user: numbe
     const found = byName.get(name);
     if (found !== undefined) oids.set(oid, found);
   }
-  return new RoleMap(restore, oids, user, roleWithOid(live, BOOTSTRAP)?.name);
+  return new RoleMap(restore, oids, user, { bootstrapName: roleWithOid(live, BOOTSTRAP)?.name });
+}
+
+interface Superusers {
+  /** The name of the target's bootstrap superuser. */
+  readonly bootstrapName?: string | undefined;
+  /** The roles of the backup that gain a superuser's access (cluster-roles.ts). Their objects must not pass it on. */
+  readonly promoted?: ReadonlySet<number>;
 }
 
 export class RoleMap {
   readonly #restore: Restore;
   readonly #oids: ReadonlyMap<number, number>;
   readonly #user: number;
-  readonly #bootstrapName: string | undefined;
+  readonly #superusers: Superusers;
 
   /** `oids` maps the OIDs in the backup to those in the target. Predefined roles and PUBLIC need no entry. */
   constructor(
     restore: Restore,
     oids: ReadonlyMap<number, number>,
     user: number,
-    bootstrapName?: string,
+    superusers: Superusers,
   ) {
-    this.#bootstrapName = bootstrapName;
+    this.#superusers = superusers;
     this.#restore = restore;
     this.#oids = oids;
     this.#user = user;
@@ -64,7 +71,9 @@ export class RoleMap {
     if (found !== undefined) return found;
     const name = roleWithOid(this.#restore.cluster.roles, oid)?.name ?? oid;
     const problem =
-      name === this.#bootstrapName ? 'is the bootstrap superuser here' : 'does not exist';
+      name === this.#superusers.bootstrapName
+        ? 'is the bootstrap superuser here'
+        : 'does not exist';
     this.#restore.notices.add(
       `role "${name}" ${problem}, so its privileges are not restored and the current user owns its objects`,
     );
@@ -121,6 +130,8 @@ export class RoleMap {
   #object(before: Ownable): Ownable {
     const owner = ownerOf(before);
     const isOrphan = this.of(owner) === undefined;
+    const losesOwnerRights = isOrphan || this.#superusers.promoted?.has(owner) === true;
+    const reason = isOrphan ? 'its owner does not exist' : 'its owner now has superuser access';
     const after = this.owned(before);
     const column = <T extends { readonly acl?: Acl | undefined }>(each: T): T =>
       each.acl === undefined ? each : { ...each, acl: this.#acl(each.acl, owner) };
@@ -137,19 +148,17 @@ export class RoleMap {
       }
       case 'view': {
         const view = { ...after, columns: after.columns.map(column) };
-        if (!isOrphan) return view;
-        notices.add(
-          `view "${view.name}" is restored with security_invoker, because its owner does not exist`,
-        );
+        if (!losesOwnerRights) return view;
+        notices.add(`view "${view.name}" is restored with security_invoker, because ${reason}`);
         const options = (view.options ?? []).filter(
           (each) => !each.startsWith('security_invoker='),
         );
         return { ...view, options: [...options, 'security_invoker=true'] };
       }
       case 'routine':
-        if (!isOrphan || !after.isSecurityDefiner) return after;
+        if (!losesOwnerRights || !after.isSecurityDefiner) return after;
         notices.add(
-          `${after.word} "${after.name}" is restored as SECURITY INVOKER, because its owner does not exist`,
+          `${after.word} "${after.name}" is restored as SECURITY INVOKER, because ${reason}`,
         );
         return { ...after, isSecurityDefiner: false };
       default:

@@ -178,6 +178,71 @@ it('restores roles into a new cluster without locking out the operator', async (
   ).toEqual(['admin|t|t|f', 'app|f|t|f', 'extra|f|f|t', 'admin|app|f']);
 });
 
+describe('RESTORE CLUSTER gives no new access to a superuser', () => {
+  /** Lists the roles that are a superuser or can switch to one, and whether each has a password. */
+  const SUPERUSERS = `SELECT rolname, rolpassword IS NOT NULL FROM pg_authid r WHERE oid > 16000
+    AND EXISTS (SELECT FROM pg_authid s WHERE s.rolsuper AND pg_has_role(r.oid, s.oid, 'member')) ORDER BY 1`;
+
+  it.each([
+    [
+      "to the members and the password of the operator's namesake",
+      "CREATE ROLE me LOGIN PASSWORD 'old'; CREATE ROLE junior IN ROLE me",
+      'CREATE ROLE me SUPERUSER LOGIN; SET SESSION AUTHORIZATION me',
+      ['me|f'],
+    ],
+    [
+      'through the groups of an operator who used SET ROLE, and keeps those',
+      'CREATE ROLE dba SUPERUSER; CREATE ROLE team; CREATE ROLE me; CREATE ROLE junior IN ROLE me, team',
+      `CREATE ROLE dba SUPERUSER; CREATE ROLE team IN ROLE dba; CREATE ROLE me LOGIN IN ROLE team;
+       SET SESSION AUTHORIZATION me; SET ROLE dba`,
+      ['dba|f', 'me|f', 'team|f'],
+    ],
+    [
+      'through live memberships',
+      'CREATE ROLE dba SUPERUSER; CREATE ROLE app; CREATE ROLE junior IN ROLE app',
+      `CREATE ROLE dba; CREATE ROLE extra IN ROLE dba;
+       CREATE ROLE ops SUPERUSER; CREATE ROLE app IN ROLE ops; CREATE ROLE deputy IN ROLE ops`,
+      ['dba|f', 'deputy|f', 'ops|f'],
+    ],
+    [
+      'to the password of a role that could not log in',
+      "CREATE ROLE me SUPERUSER NOLOGIN PASSWORD 'old'",
+      'CREATE ROLE me SUPERUSER LOGIN; SET SESSION AUTHORIZATION me',
+      ['me|f'],
+    ],
+  ])('%s', async (_, stored, live, expected) => {
+    const session = await restoringHarness({ source: await sourceWith(stored) }).open();
+    await linesOf(session, live);
+    await linesOf(session, CLUSTER);
+    expect(await linesOf(session, SUPERUSERS)).toEqual(expected);
+  });
+
+  it("through the views and functions of the operator's namesake", async () => {
+    const source = await sourceWith(
+      'CREATE ROLE me; CREATE ROLE app; CREATE TABLE secret (n int); CREATE VIEW v AS TABLE secret',
+      "CREATE FUNCTION f() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'TABLE secret'",
+      'ALTER VIEW v OWNER TO me; ALTER FUNCTION f OWNER TO me; GRANT SELECT ON v TO app',
+    );
+    const session = await restoringHarness({ source }).open();
+    await linesOf(session, 'CREATE ROLE me SUPERUSER LOGIN; SET SESSION AUTHORIZATION me');
+    await linesOf(session, CLUSTER);
+    await linesOf(session, 'SET ROLE app');
+    for (const sql of ['TABLE v', 'SELECT f()'])
+      await expect(linesOf(session, sql)).rejects.toThrow('permission denied for table secret');
+  });
+});
+
+it("keeps the login and the expiry of the password that the operator's role has in the backup", async () => {
+  const source = await sourceWith(
+    "CREATE ROLE dba SUPERUSER LOGIN PASSWORD 'old' VALID UNTIL '2020-01-01Z'",
+  );
+  const session = await restoringHarness({ source }).open();
+  await linesOf(session, 'CREATE ROLE dba SUPERUSER NOLOGIN; SET ROLE dba');
+  await linesOf(session, CLUSTER);
+  const sql = `SELECT rolcanlogin, rolpassword IS NOT NULL, rolvaliduntil::date FROM pg_authid WHERE rolname = 'dba'`;
+  expect(await linesOf(session, sql)).toEqual(['t|t|2020-01-01']);
+});
+
 describe('the bootstrap superuser of a restored cluster', () => {
   const ROLES = `SELECT rolname, rolsuper, rolcanlogin, rolconfig FROM pg_roles WHERE rolname !~ '^(pg_|admin_1)' ORDER BY 1;
     SELECT roleid::regrole, member::regrole FROM pg_auth_members WHERE member > 16000 ORDER BY roleid::regrole::text;
@@ -205,6 +270,17 @@ describe('the bootstrap superuser of a restored cluster', () => {
     await linesOf(session, setup);
     await linesOf(session, CLUSTER);
     expect(await linesOf(session, ROLES)).toEqual(expected);
+  });
+
+  it('keeps the password of the login role if the session has switched to its namesake', async () => {
+    const target = restoringHarness({ source: await renamedSource() });
+    const session = await target.open();
+    await linesOf(session, "ALTER ROLE postgres PASSWORD 'new'; CREATE ROLE admin SUPERUSER");
+    const password = 'SELECT rolpassword FROM pg_authid WHERE oid = 10';
+    const before = await linesOf(session, password);
+    await linesOf(session, 'SET ROLE admin');
+    await linesOf(session, CLUSTER);
+    expect(await linesOf(session, password)).toEqual(before);
   });
 
   it('does not stand for an ordinary role of its name in RESTORE TABLE', async () => {
