@@ -65,19 +65,17 @@ function restartValue(
   { last, isCalled }: SequenceValue,
 ): bigint | undefined {
   const isSame = stored.id === live.id && stored.stateId === live.stateId;
-  const isUnused = !storedValue.isCalled && storedValue.last === stored.start;
   // A cycling sequence that seems to be behind its own past may have wrapped around.
-  if (isUnused || (isSame && live.cycles)) return undefined;
-  const newest = storedValue.last - (storedValue.isCalled ? 0n : stored.increment);
+  if (isSame && live.cycles) return undefined;
+  // All values before the next one count as used, also those before START: imported rows often have them.
+  const newest = storedValue.last - (storedValue.isCalled ? 0n : stored.increment > 0n ? 1n : -1n);
   const used = stored.increment > 0n ? [stored.min, newest] : [newest, stored.max];
   // Multiplying by the sign lets a descending sequence be treated as an ascending one.
   const sign = live.increment > 0n ? 1n : -1n;
   const [low = 0n, high = 0n] = sign > 0n ? used : used.map((each) => -each).toReversed();
   const [step, end] = [sign * live.increment, sign > 0n ? live.max : -live.min];
   const next = sign * last + (isCalled ? step : 0n);
-  if (end < low || next > end) return undefined;
-  // Sessions may still have cached values below `next`. A restart discards those.
-  if (next > high) return live.cache > 1n && isCalled && !isSame ? sign * next : undefined;
+  if (high < low || end < low || next > end || next > high) return undefined;
   const first = next + ((high - next) / step + 1n) * step;
   if (first <= end) return sign * first;
   if (live.cycles) return undefined;

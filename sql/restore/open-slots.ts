@@ -1,6 +1,7 @@
 /**
  * Warns of the replication slots that miss restored rows. The rows are loaded before their tables exist, so no slot
- * decodes them, but it does decode their later changes.
+ * decodes them, but it does decode their later changes. An empty table counts too: DROP TABLE is not decoded either, so
+ * a consumer may still have the rows of its predecessor.
  */
 import type { KvTxn } from '../../src/base/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
@@ -13,9 +14,9 @@ import type { Restore, TableLoad } from './restore-plan.ts';
 export function* warnOfSlots(
   txn: KvTxn,
   { warnings }: Restore,
-  loaded: readonly TableLoad[],
+  restored: readonly TableLoad[],
 ): Steps<void> {
-  const tables = loaded.filter(({ after }) => isPublishable(after));
+  const tables = restored.filter(({ after }) => isPublishable(after));
   if (tables.length === 0) return;
   for (const { name, database } of yield* wait(slotDefinitions(txn))) {
     const [first, ...others] = tables.filter((each) => each.database === database);
@@ -23,7 +24,7 @@ export function* warnOfSlots(
     const more = others.length === 0 ? '' : ` and ${others.length} more`;
     warnings.set(
       `replication slot "${name}" does not receive the restored rows of table "${first.after.name}"${more}`,
-      'Its consumer must copy the rows again if it follows the table. To send rows through the slot, restore them under another name and use INSERT ... SELECT.',
+      "If its consumer follows the table, empty the consumer's copy and copy the table again.",
     );
   }
 }

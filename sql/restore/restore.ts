@@ -107,8 +107,7 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
         yield* ports.yieldIfDue();
         requireSameForm(table, must(final.tables[i]));
       }
-      const filled = tables.filter(({ after }) => loaded.rows.has(after.id));
-      yield* warnOfSlots(editor.ports.txn, restore, filled);
+      yield* warnOfSlots(editor.ports.txn, restore, tables);
       yield* final.publish();
     });
     return { ...loaded, tableCount: tables.length, notices, warnings };

@@ -6,7 +6,7 @@
 import { must } from '../../src/base/assert.ts';
 import type { KvRow } from '../../src/base/kv/kv-client.ts';
 import type { Steps } from '../../src/base/steps.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { namedIndexes } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
@@ -78,15 +78,27 @@ export class RowTranslator {
         );
         return at < 0 ? this.#newRowId() : (row[at] ?? null);
       });
-      // A unique index of a single partition says nothing about the rows of the others.
-      const isOwnKey = namedIndexes(leaf).some((each) => each.isUnique && !each.parentOid);
-      if (!isOwnKey && satisfiesPartitionConstraint(leaf, moved)) return [leaf, moved];
+      if (satisfiesPartitionConstraint(leaf, moved) && canMove(moved, table, leaf))
+        return [leaf, moved];
     }
     throw notSupported(
       `cannot restore table "${table.name}" because a row fits no partition with its new values`,
       'The table is partitioned by an OID, or by the hash of an enum that was created again. For an enum, use RESTORE DATABASE ... AS.',
     );
   }
+}
+
+/** The constraints of a single partition say nothing about the rows of the others, and moved rows are not checked. */
+function canMove(row: Row, from: TableDescriptor, to: TableDescriptor): boolean {
+  const isChecked = ({ sql }: CheckDescriptor): boolean =>
+    from.checks.some((each) => each.sql === sql);
+  return (
+    (from.referencedBy ?? []).length === 0 &&
+    namedIndexes(to).every((each) => !each.isUnique || each.parentOid !== undefined) &&
+    to.foreignKeys.every((each) => each.parentOid !== undefined) &&
+    to.checks.every(isChecked) &&
+    to.columns.every((column, i) => !column.isNotNull || row[i] !== null)
+  );
 }
 
 function rootOf({ family }: TableDescriptor): number | undefined {
