@@ -76,8 +76,9 @@ export function textInIndex(expr: Expr): string {
 function unqualified<T>(node: T): T {
   if (Array.isArray(node)) return node.map((each) => unqualified(each as T)) as T;
   if (typeof node !== 'object' || node === null) return node;
-  const { kind, parts } = node as Partial<Extract<Expr, { kind: 'column ref' }>>;
-  if (kind === 'column ref' && parts !== undefined) return { ...node, parts: parts.slice(-1) };
+  const expr = node as unknown as Expr;
+  if (expr.kind === 'column ref') return { ...node, parts: expr.parts.slice(-1) };
+  if (expr.kind === 'star ref') return { ...node, qualifier: expr.qualifier.slice(-1) };
   const entries = Object.entries(node).map(([key, value]) => [key, unqualified(value as T)]);
   return Object.fromEntries(entries) as T;
 }

@@ -76,7 +76,7 @@ export function withRowRenamed(table: TableDescriptor): TableDescriptor {
 /** Fails with 0A000 if an expression that `table` is to get from another table refers to that table's whole row. */
 export function rejectWholeRow(sql: string | undefined, table: Table, part: string): void {
   if (sql === undefined || withOwnReferences(sql, table) === sql) return;
-  throw notSupported('cannot convert whole-table reference').with({
+  throw notSupported('cannot convert whole-row table reference').with({
     detail: `${part} contains a whole-row table reference.`,
   });
 }
