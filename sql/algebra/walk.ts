@@ -204,6 +204,7 @@ const WAITING_FUNCTIONS = new Set([
   'current_schemas',
   'pg_notify',
   'pg_export_snapshot',
+  'quorate_timestamp',
   // The transaction id functions begin a transaction, which the single-row fast paths would never end.
   'txid_current',
   'txid_current_if_assigned',
@@ -310,8 +311,8 @@ export function isVolatileRel(rel: Rel): boolean {
 }
 
 /**
- * Returns true if a client may be able to tell for which rows the expression was evaluated. Even an immutable routine can
- * raise a notice, or call a function with side effects.
+ * Returns true if a client may be able to tell for which rows the expression was evaluated. Even an immutable routine
+ * can raise a notice, or call a function with side effects.
  */
 export function mayBeObserved(scalar: Scalar): boolean {
   return someScalar(scalar, (s) => {

@@ -60,6 +60,7 @@ export const FOLD_CONTEXT: EvalContext = {
   },
   clockMicros: noSession,
   followerReadMicros: noSession,
+  clusterMicros: noSession,
   random: noSession,
   seedRandom: noSession,
   randomBytes: noSession,

@@ -75,6 +75,8 @@ export interface ClockContext {
   readonly serverStartMicros: bigint;
   /** Returns the newest time at which this node can serve follower reads of all tables (its closed timestamp). */
   followerReadMicros(): bigint;
+  /** Returns a time of the cluster's clock that is at or after every finished commit, and before every later one. */
+  clusterMicros(): bigint;
   /** Returns the current wall clock time, for `clock_timestamp()`. */
   clockMicros(): bigint;
 }

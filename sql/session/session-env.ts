@@ -49,3 +49,9 @@ export function microsOfTimestamp(ts: Timestamp): bigint {
 export function timestampOfMicros(micros: bigint): Timestamp {
   return Number(((micros - EPOCH_MICROS) * BigInt(TICKS_PER_MS) + 999n) / 1000n) as Timestamp;
 }
+
+/** Rounds up, so that a read at the resulting time sees a commit at `ts`. */
+export function microsAtOrAfter(ts: Timestamp): bigint {
+  const micros = microsOfTimestamp(ts);
+  return timestampOfMicros(micros) < ts ? micros + 1n : micros;
+}

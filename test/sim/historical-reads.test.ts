@@ -39,6 +39,29 @@ describe('a historical read', () => {
     expect(cluster.fatal).toEqual([]);
   });
 
+  it('at quorate_timestamp() separates two commits while the clock is ahead of now()', async () => {
+    const setting = await Setting.start(6);
+    const { world, cluster } = setting;
+    for (const { id } of cluster.machines) cluster.crash(id);
+    for (const { id } of cluster.machines) await cluster.boot(id);
+    const [writer, reader] = await world.settle(
+      Promise.all([setting.connect(2), setting.connect(3)]),
+    );
+    await setting.all(writer, ['CREATE TABLE t (n int)', 'INSERT INTO t VALUES (0)']);
+    // The clock has four ticks in a microsecond, and stands still while it is ahead.
+    for (let n = 0; n < 8; n++) {
+      const [noted, isAhead] = await setting.all(reader, [
+        'SELECT quorate_timestamp()',
+        "SELECT quorate_timestamp() > now() + '100 ms'",
+      ]);
+      expect(isAhead).toBe('SELECT 1 t');
+      const time = must(noted).replace('SELECT 1 ', '');
+      const read = `SELECT n FROM t AS OF SYSTEM TIME '${time}'`;
+      const results = await setting.all(writer, ['UPDATE t SET n = n + 1', read]);
+      expect(results).toEqual(['UPDATE 1', `SELECT 1 ${n}`]);
+    }
+  });
+
   it('works on a partitioned node', async () => {
     const setting = await Setting.start(4);
     const { world, cluster } = setting;

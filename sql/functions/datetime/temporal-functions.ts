@@ -115,6 +115,9 @@ const CLOCKS: readonly FunctionEntry[] = [
   }),
   // Returns a timestamp old enough for follower reads. The name comes from CockroachDB.
   entry('follower_read_timestamp', [], TIMESTAMPTZ, (ctx) => ctx.followerReadMicros(), STABLE),
+  entry('quorate_timestamp', [], TIMESTAMPTZ, (ctx) => ctx.clusterMicros(), {
+    volatility: 'volatile',
+  }),
   entry('current_date', [], DATE, (ctx) => dateOfTimestamp(localNow(ctx)), STABLE),
   entry('current_time', [], TIMETZ, (ctx) => zonedNow(ctx), STABLE),
   entry('current_time', [INT4], TIMETZ, (digits, ctx) => zonedNow(ctx, digits), STABLE),

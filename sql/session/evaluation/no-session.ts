@@ -116,6 +116,7 @@ export const NO_SESSION: EvalContext = {
   },
   clockMicros: noSession,
   followerReadMicros: noSession,
+  clusterMicros: noSession,
   random: noSession,
   seedRandom: noSession,
   randomBytes: noSession,

@@ -36,7 +36,7 @@ import { serverRows } from '../activity/live-rows.ts';
 import { LockView } from '../activity/lock-view.ts';
 import { allNodes } from '../activity/peer-sessions.ts';
 import type { SessionEnv } from '../session-env.ts';
-import { microsOf } from '../session-env.ts';
+import { microsAtOrAfter, microsOf, timestampOfMicros } from '../session-env.ts';
 import { SERVER_VERSION } from '../settings/setting-definitions.ts';
 import { changeSetting } from '../statements/setting-statements.ts';
 import { newestSystemCatalog, systemCatalog } from '../catalog/system-rows.ts';
@@ -45,6 +45,7 @@ import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
 import type { KvReads, KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { publishedTimestamp } from '../../../src/base/kv/run-transaction.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
@@ -154,6 +155,13 @@ export class SessionEvalContext implements EvalContext {
 
   followerReadMicros(): bigint {
     return this.#ctx.followerReadMicros();
+  }
+
+  clusterMicros(): bigint {
+    const { shared, signal } = this.#ctx;
+    const publish = () =>
+      publishedTimestamp(shared.kv, signal, (ts) => timestampOfMicros(microsAtOrAfter(ts)));
+    return microsAtOrAfter(once('quorate_timestamp', () => wait(publish())));
   }
 
   clockMicros(): bigint {

@@ -25,7 +25,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { INT4, INT8, TEXT, TIMESTAMPTZ } from '../../types/sql-type.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import type { ResultSink } from '../session-api.ts';
-import { microsOfTimestamp, timestampOfMicros } from '../session-env.ts';
+import { microsAtOrAfter } from '../session-env.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { BackupContext } from './backup-access.ts';
 import {
@@ -86,9 +86,7 @@ export const VERIFY_COLUMNS = columnsOf({
 
 /** Rounds up, so that a restore to the shown end of an interval includes its last commit. */
 function timeOf(ts: Timestamp | undefined): bigint | null {
-  if (ts === undefined) return null;
-  const micros = microsOfTimestamp(ts);
-  return timestampOfMicros(micros) < ts ? micros + 1n : micros;
+  return ts === undefined ? null : microsAtOrAfter(ts);
 }
 
 /** For statements that a rollback cannot undo, and that would miss the uncommitted writes of earlier statements. */

@@ -36,14 +36,18 @@ export async function runTransaction<T>(
   }
 }
 
-/** Returns a published timestamp. Every earlier commit is at or below it, and every later commit above it. */
+/**
+ * Returns a published timestamp. Every earlier commit is at or below it, and every later commit above it. `roundUp` may
+ * raise it to a coarser resolution.
+ */
 export async function publishedTimestamp(
   kv: Pick<KvClient, 'advanceClock' | 'begin'>,
   signal: AbortSignal,
+  roundUp = (ts: Timestamp): Timestamp => ts,
 ): Promise<Timestamp> {
   const txn = kv.begin({ txnMaxBytes: 0, signal });
   const publish = async (): Promise<Timestamp> => {
-    const ts = await txn.takeSnapshot();
+    const ts = roundUp(await txn.takeSnapshot());
     await kv.advanceClock(ts);
     return ts;
   };
