@@ -5,11 +5,14 @@
  */
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { BackupError } from '../../base/kv/backups.ts';
+import { Slots } from '../../base/slots.ts';
 
 /** A job cannot get more memory while the other jobs hold this fraction of the budget. */
 const OTHERS_FRACTION = 1 / 2;
 /** A job can always get this much, so that the segments of a quiet cluster never fail. */
 const GRANTED_BYTES = 2 << 20;
+/** The most that the writer of a full backup reserves. */
+const FULL_BYTES = 22 << 20;
 
 /** The part of `NodeMemory` that jobs use. */
 export interface SqlBudget {
@@ -19,11 +22,20 @@ export interface SqlBudget {
 
 export class JobMemory {
   readonly #budget: SqlBudget;
+  readonly #fulls: Slots;
   /** By location. */
   readonly #heldBytes = new Map<string, number>();
 
   constructor(budget: SqlBudget = { bytesMax: Infinity, backupBytes: 0 }) {
     this.#budget = budget;
+    this.#fulls = new Slots(
+      Math.max(1, Math.floor((budget.bytesMax * OTHERS_FRACTION) / FULL_BYTES)),
+    );
+  }
+
+  /** Like `during`, but full backups take turns, so that they do not make each other fail. */
+  duringFull<T>(archive: Archive, work: (archive: Archive) => Promise<T>): Promise<T> {
+    return this.#fulls.run(() => this.during(archive, work), archive.signal);
   }
 
   /** Runs `work` with an archive whose reservations last until `work` ends. */

@@ -240,7 +240,7 @@ export class JobRun {
       this.#heldTs = at;
       const rows = this.#measured(scanAll(this.host, at, archive.signal));
       return writtenOf(
-        await this.host.memory.during(archive, (each) =>
+        await this.host.memory.duringFull(archive, (each) =>
           writeFull(each, this.targetOf(chain), at, rows),
         ),
       );

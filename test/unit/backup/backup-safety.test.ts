@@ -322,7 +322,8 @@ it('charges a job to the SQL budget, and refuses it only while other jobs fill h
   await backUp('file:a', 'incremental');
   expect(refusal).toBeDefined();
   expect(memory.take(8 << 20)).toBe(true);
-  await backUp('file:b', 'full');
+  stores.fault = () => undefined;
+  await Promise.all(['file:b', 'file:c', 'file:d'].map((location) => backUp(location, 'full')));
   expect(memory.backupBytes).toBe(0);
 });
 
