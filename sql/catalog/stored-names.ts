@@ -41,7 +41,7 @@ export function namesInBody(
  */
 export function pathOfUnresolved(routine: RoutineDescriptor, roles: RolesDescriptor): string {
   const owner = roleWithOid(roles, ownerOf(routine))?.name ?? '';
-  const schemas = pathOfRoutines(parseSearchPath(routine.standardPath ?? '', owner));
+  const schemas = pathOfRoutines([...new Set(parseSearchPath(routine.standardPath ?? '', owner))]);
   return [...schemas, TEMPORARY_SCHEMA].map(quoteIdentifier).join(', ');
 }
 

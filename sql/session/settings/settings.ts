@@ -487,7 +487,7 @@ export class Settings {
     const clientUser = owner ?? this.#user.current(authorization, this.show('role'));
     const login = this.#user.session(authorization);
     const user = this.#definer === undefined ? clientUser : this.#user.withOid('', this.#definer);
-    const path = parseSearchPath(this.show('search_path'), user.name);
+    const path = [...new Set(parseSearchPath(this.show('search_path'), user.name))];
     const namedPath = this.#user.usable(user, path);
     const isImplied = this.#hasTemporary && !path.includes(TEMPORARY_SCHEMA);
     const searchPath = isImplied ? [TEMPORARY_SCHEMA, ...namedPath] : namedPath;
