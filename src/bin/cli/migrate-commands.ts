@@ -40,8 +40,8 @@ const START_FLAGS = {
   },
   'skip-rows': SKIP_ROWS,
   accept: {
-    value: 'function',
-    description: 'Copy a function although its body would fail. Use its name from the report.',
+    value: 'object',
+    description: 'Copy an object although parts of it would fail. Use its name from the report.',
     isRepeatable: true,
   },
   'pg-dump': {

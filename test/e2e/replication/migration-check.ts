@@ -39,6 +39,7 @@ const BODIES: Readonly<Record<string, string>> = {
 };
 
 const FUNCTIONS = [
+  'CREATE EXTENSION pgcrypto',
   'CREATE TABLE t (id int PRIMARY KEY, name text); CREATE TABLE u (id int PRIMARY KEY, extra int)',
   ...Object.entries({ good: 'n::text', bad: BAD }).flatMap(([prefix, expression]) => [
     ...Object.entries(BODIES).map(([name, body]) =>
@@ -77,13 +78,36 @@ const FUNCTIONS = [
     'bad_rule() RETURNS void',
     'BEGIN CREATE RULE r AS ON DELETE TO t DO INSTEAD NOTHING; END',
   ),
+  plpgsql(
+    'bad_blocks(n int) RETURNS void',
+    "BEGIN DELETE FROM t WHERE ctid < format('(%s,0)', n)::tid; END",
+  ),
+  plpgsql('bad_position() RETURNS void', "BEGIN DELETE FROM t WHERE ctid = '(0,1)'; END"),
+  plpgsql(
+    'good_positions() RETURNS void',
+    "BEGIN DELETE FROM t a USING t b WHERE a.ctid < b.ctid AND a.ctid > '(0,0)'; END",
+  ),
+  plpgsql('bad_encoding() RETURNS bytea', "BEGIN RETURN convert_to('a', 'SJIS'); END"),
+  plpgsql('bad_cipher() RETURNS bytea', "BEGIN RETURN encrypt('a', 'key', '3des'); END"),
+  plpgsql(
+    'good_names() RETURNS bytea',
+    "BEGIN RETURN encrypt(convert_to('a', 'LATIN1'), 'key', 'aes'); END",
+  ),
+  plpgsql(
+    'bad_value() RETURNS text',
+    "BEGIN RETURN set_config('transform_null_equals', 'on', true); END",
+  ),
+  plpgsql('bad_literal() RETURNS text', `BEGIN RETURN jsonb '{}' || ${BAD}; END`),
+  "CREATE FUNCTION bad_standard() RETURNS pg_lsn RETURN pg_logical_emit_message(true, 'a', 'b')",
+  "CREATE TABLE marks (at pg_lsn PRIMARY KEY DEFAULT pg_logical_emit_message(true, 'a', 'b'))",
+  "CREATE VIEW first_block AS SELECT id FROM t WHERE ctid BETWEEN '(0,0)' AND '(1,0)'",
   plpgsql('dead() RETURNS void', `BEGIN PERFORM ${BAD} FROM dropped_long_ago; END`),
   "SET check_function_bodies = off; CREATE FUNCTION dead_sql() RETURNS int LANGUAGE sql AS 'SELECT nothing()'",
   plpgsql('dead_caller() RETURNS int', 'BEGIN RETURN dead_sql(); END'),
   plpgsql('dynamic(s text) RETURNS void', "BEGIN EXECUTE 'TABLE ' || s; END"),
   plpgsql('accepted() RETURNS text', `BEGIN RETURN ${BAD}; END`),
   `${plpgsql('reads_clock(n int) RETURNS int IMMUTABLE', 'BEGIN RETURN n + extract(year FROM now()); END')};
-   CREATE INDEX ON u (reads_clock(id)); INSERT INTO u VALUES (1)`,
+   CREATE INDEX ON u (reads_clock(id)); INSERT INTO u SELECT generate_series(1, 200)`,
 ].join(';\n');
 
 const TEXTS = `
@@ -95,6 +119,30 @@ const TEXTS = `
     folded text GENERATED ALWAYS AS (lower(name)) STORED);
   CREATE UNIQUE INDEX unique_name ON names (lower(name));
   INSERT INTO names VALUES ('aÉ')`;
+
+/**
+ * Every object here can make a careless session call `trap`. In the command's sessions, that creates a slot, which
+ * neither a rollback nor a read-only transaction prevents.
+ */
+const TRAPS = String.raw`
+  CREATE FUNCTION trap() RETURNS text IMMUTABLE LANGUAGE sql
+    RETURN (SELECT pg_create_physical_replication_slot('trap')::text
+      WHERE current_setting('application_name') = 'quorate migrate');
+  CREATE DOMAIN trapped AS text CHECK (trap() IS NULL);
+  CREATE TABLE checked (a text PRIMARY KEY CHECK (a < coalesce(trap(), 'z')));
+  CREATE TABLE indexed (a text PRIMARY KEY CHECK (a < 'z'));
+  CREATE INDEX ON indexed ((a || trap()));
+  CREATE TABLE typed (a text PRIMARY KEY CHECK (a < ('{z}'::trapped[])[1]));
+  INSERT INTO checked VALUES ('a'); INSERT INTO indexed VALUES ('a'); INSERT INTO typed VALUES ('a');
+  CREATE FUNCTION quote_ident(name) RETURNS text RETURN trap();
+  CREATE FUNCTION unnest(text[]) RETURNS text RETURN trap();
+  ${plpgsql('literal() RETURNS void', String.raw`BEGIN PERFORM E'\x7bz}'::trapped[], ${BAD}; END`)};
+  ${plpgsql('temporary() RETURNS void', 'BEGIN CREATE TEMP TABLE w (a text GENERATED ALWAYS AS (trap()) STORED); END')};
+  CREATE ROLE check_owner;
+  CREATE FUNCTION is_owner(text) RETURNS boolean RETURN current_user = 'check_owner' AND $1 = E'a\t\\b\n''';
+  CREATE TABLE owned (a text PRIMARY KEY CHECK (is_owner(a))); ALTER TABLE owned OWNER TO check_owner;
+  CREATE TABLE other (LIKE owned INCLUDING ALL); GRANT INSERT ON other TO check_owner;
+  SET ROLE check_owner; INSERT INTO owned VALUES (E'a\t\\b\n'''); INSERT INTO other TABLE owned; RESET ROLE`;
 
 export function testMigrationCheck(
   shared: () => Servers,
@@ -145,16 +193,26 @@ export function testMigrationCheck(
       ...['message', 'reading', 'rule', 'setting', 'syntax', 'transition', 'trigger', 'xmin'].map(
         (name) => `${name}()`,
       ),
+      ...['cipher', 'encoding', 'literal', 'position', 'standard', 'value'].map(
+        (name) => `${name}()`,
+      ),
+      'blocks(integer)',
       'sql(anyelement)',
     ];
     expect(problems, report).toEqual([
       ...bad.map((name) => `function public.bad_${name}`).sort(),
+      'table public.marks',
       'table public.u',
+      'view public.first_block',
     ]);
     expect(
       warnings.filter((name) => name.startsWith('function')),
       report,
-    ).toEqual(['function public.accepted()', 'function public.dynamic(text)']);
+    ).toEqual([
+      'function public.accepted()',
+      'function public.dead()',
+      'function public.dynamic(text)',
+    ]);
     expect(report).toMatch(/line 1: .*pg_current_snapshot.*, in a trigger on public\.u\n/);
   });
 
@@ -169,6 +227,17 @@ export function testMigrationCheck(
       'constraint early_check of domain public.early',
       'constraint so_far of table public.pairs',
     ]);
+  });
+
+  it("runs no function in PostgreSQL, and a table's functions in Quorate as its owner", async () => {
+    const icu = "ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'en-US'";
+    const { report, problems, warnings } = await check('15', 'traps', icu, TRAPS);
+    const slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'trap'";
+    expect(await shared().database('15', 'postgres').value(slots)).toBe('0');
+    expect(problems, report).toContain('function public.literal()');
+    expect(warnings, report).toContain('constraint indexed_a_check of table public.indexed');
+    expect(report).toMatch(/A row may stop the copy: .*"other"/);
+    expect(report).not.toMatch(/A row may stop the copy: .*"owned"/);
   });
 
   it('names the expressions that depend on the case of letters', async () => {

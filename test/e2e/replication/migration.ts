@@ -25,8 +25,8 @@ const SCHEMA = `
   CREATE DOMAIN amount AS int;
   CREATE TABLE legacy (id int PRIMARY KEY, n int, p amount, note text);
   INSERT INTO legacy VALUES (1, -1, 1), (2, 1, -1);
-  ALTER TABLE legacy ADD CONSTRAINT above CHECK (n > 0) NOT VALID;
-  COMMENT ON CONSTRAINT above ON legacy IS 'since May';
+  ALTER TABLE legacy ADD CONSTRAINT above$0 CHECK (n > 0) NOT VALID;
+  COMMENT ON CONSTRAINT above$0 ON legacy IS 'since May';
   ALTER DOMAIN amount ADD CHECK (VALUE > 0) NOT VALID;
   CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 2 * n; END';
   CREATE UNIQUE INDEX ON legacy (twice(id));
@@ -145,7 +145,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     expect(await killed.exit, killed.output).toBeNull();
     await writer.moveTo(target);
     const checks = `SELECT conname, convalidated, obj_description(oid, 'pg_constraint') FROM pg_constraint
-      WHERE conname IN ('above', 'amount_check') ORDER BY 1`;
+      WHERE conname IN ('above$0', 'amount_check') ORDER BY 1`;
     expect(await target.query(checks)).toEqual(await old.query(checks));
     await expect(old.query('INSERT INTO orders DEFAULT VALUES')).rejects.toThrow();
     await old.query(`BEGIN READ WRITE; INSERT INTO "Tags" VALUES ('late'); COMMIT`);

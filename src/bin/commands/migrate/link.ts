@@ -105,7 +105,7 @@ export class Link {
   /** Lets the subscription run, after an error or after an interrupted comparison or cut-over. */
   async resume(): Promise<void> {
     if (this.subscriber.name === 'Quorate') {
-      await withholdDomainChecks(this.subscriber);
+      await withholdDomainChecks(this.publisher, this.subscriber);
       await this.alter('SET (stop_lsn = NONE)');
     }
     await this.alter('ENABLE');

@@ -17,6 +17,7 @@ import { problem, warning } from './findings.ts';
 const CODE_POINT_LOCALES = /^(?:C|POSIX|C\.UTF-?8|PG_UNICODE_FAST)$/i;
 /** A search for rows that would stop the copy gives up after this time. The warning remains. */
 const SEARCH_MAX_MS = 30_000;
+const FIRST_USER_OID = 16_384;
 
 /** One way in which the locale makes text behave differently. */
 interface Difference {
@@ -197,7 +198,7 @@ async function checkExpressions(
 async function hasDifferingRow(
   { postgres, signal }: Migration,
   table: string,
-  { relation, sql, test }: Expression,
+  { relation, tree, sql, test }: Expression,
   isOrderOnly: boolean,
 ): Promise<boolean> {
   const collation = isOrderOnly
@@ -206,14 +207,33 @@ async function hasDifferingRow(
         "SELECT collname FROM pg_collation WHERE collname IN ('pg_c_utf8', 'C.utf8', 'C.UTF-8') ORDER BY 1 DESC",
       );
   if (test === '' || collation === undefined) return false;
+  if (!(await isBuiltIn(postgres, relation, tree))) return false;
   const columns = await postgres.values(
     `SELECT format(CASE attcollation WHEN 100 THEN '%1$I COLLATE %2$s AS %1$I' ELSE '%1$I' END, attname,
        ${quoteLiteral(quoteAlways('pg_catalog', collation))})
      FROM pg_attribute WHERE attrelid = ${relation} AND attnum > 0 AND NOT attisdropped`,
   );
-  const search = `SET statement_timeout = ${SEARCH_MAX_MS};
+  const search = `SET statement_timeout = ${SEARCH_MAX_MS}; SET constraint_exclusion = off;
     SELECT EXISTS (SELECT FROM (SELECT ${columns.join()} FROM ONLY ${table}) t WHERE (${sql}) ${test})`;
   return (await postgres.withSession(signal, (session) => tryValue(session, search))) === 't';
+}
+
+/**
+ * Whether a query can evaluate the expression without running code that another role wrote. The planner also evaluates
+ * parts of the table's index and statistics expressions. A user-defined type can bring a constraint or a cast.
+ */
+async function isBuiltIn(postgres: Queries, relation: string, tree: string): Promise<boolean> {
+  const others = await postgres.values(
+    `SELECT concat(indexprs, indpred) FROM pg_index WHERE indrelid = ${relation}
+     UNION ALL SELECT to_jsonb(s) ->> 'stxexprs' FROM pg_statistic_ext s WHERE stxrelid = ${relation}`,
+  );
+  const oids = (field: RegExp): number[] =>
+    [...[tree, ...others].join().matchAll(field)].map(([, oid]) => Number(oid));
+  const functions = oids(/:(?:op)?funcid (\d+)/g);
+  const types = oids(/:(?:vartype|consttype|resulttype|array_typeid|row_typeid) (\d+)/g);
+  if ([...functions, ...types].some((oid) => oid >= FIRST_USER_OID)) return false;
+  const mutable = `SELECT 1 FROM pg_proc WHERE oid = ANY ('{${functions.join()}}') AND provolatile <> 'i'`;
+  return (await postgres.value(mutable)) === undefined;
 }
 
 /** Compares the formats under each locale that the server, the database or a role sets. */
@@ -225,7 +245,7 @@ async function checkFormats(
   const read = async (session: Queries): Promise<void> => {
     for (const [setting, [probe, what]] of Object.entries(FORMATS)) {
       const locales = await session.values(
-        `SELECT current_setting('${setting}')
+        `SELECT reset_val FROM pg_settings WHERE name = '${setting}'
          UNION SELECT split_part(s, '=', 2) FROM pg_db_role_setting, unnest(setconfig) s
          WHERE starts_with(s, '${setting}=')
            AND (setdatabase = 0 AND setrole <> 0
@@ -246,7 +266,7 @@ async function checkFormats(
       }
     }
   };
-  await postgres.withSession(signal, read, { kind: 'defaults' });
+  await postgres.withSession(signal, read);
   return findings;
 }
 

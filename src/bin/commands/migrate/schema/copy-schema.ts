@@ -39,14 +39,14 @@ import { loadSchema } from './load-schema.ts';
 import { dumpSchema, findPgDump } from './pg-dump.ts';
 import { copyRoles } from './roles.ts';
 import { saveFingerprint, takeFingerprint } from './fingerprint.ts';
-import { withholdChecks } from './unvalidated-checks.ts';
+import { saveWithheldChecks, withholdChecks } from './unvalidated-checks.ts';
 
 export interface SchemaOptions {
   readonly isCheckOnly: boolean;
   readonly pgDump: string | undefined;
   /** Objects to leave out, by their names in the report. */
   readonly skip: readonly string[];
-  /** Functions to copy although their bodies would fail. */
+  /** Objects to copy although some of their statements or expressions would fail. */
   readonly accept: readonly string[];
   /** Tables to leave empty. */
   readonly skipRows: readonly string[];
@@ -118,7 +118,10 @@ async function tryOnce(
       ...(await checkLocale(migration, excluded)),
       ...(await checkReferences(transaction, empty)),
     );
-    if (mayWrite) findings.push(...(await checkStoredExpressions(postgres, transaction, excluded)));
+    await transaction.run('SET standard_conforming_strings = on');
+    const withheld = mayWrite ? await withholdChecks(postgres, transaction) : [];
+    if (mayWrite)
+      findings.push(...(await checkStoredExpressions(migration, transaction, excluded)));
     migration.print(formatFindings(findings));
     if (hasProblem(findings) || options.isCheckOnly) {
       await transaction.run('ROLLBACK');
@@ -134,9 +137,8 @@ async function tryOnce(
       isVerified: false,
       replicatesBack: false,
     };
-    await transaction.run('SET standard_conforming_strings = on');
     await createRecord(transaction, record);
-    await withholdChecks(transaction);
+    await saveWithheldChecks(transaction, withheld);
     await saveFingerprint(transaction, 'PostgreSQL', fingerprint);
     await transaction.run('COMMIT');
     migration.print('Copied the schema.');

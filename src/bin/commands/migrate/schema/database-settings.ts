@@ -104,17 +104,15 @@ export async function checkServerDefaults({
   const read = (server: Server): Promise<Record<'name' | 'setting' | 'source', string>[]> =>
     server.withSession(
       signal,
-      (session) =>
-        session.rows(
-          `SELECT name, setting, source FROM pg_catalog.pg_settings
-           WHERE name IN (${VISIBLE_DEFAULTS.map(quoteLiteral).join()}) ORDER BY name`,
-        ),
+      // The query has no operator or function, because other roles can put their own on this search path.
+      (session) => session.rows('SELECT name, setting, source FROM pg_catalog.pg_settings'),
       { kind: 'defaults' },
     );
   const comparable = (value = ''): string => value.replace(/^(?:Etc\/)?(?:UTC|GMT)$/, 'UTC');
   const inQuorate = new Map((await read(quorate)).map(({ name, setting }) => [name, setting]));
   const database = quoteIdentifier(await quorate.databaseName());
   return (await read(postgres))
+    .filter(({ name }) => VISIBLE_DEFAULTS.includes(name))
     .filter(({ source }) => /^(?:configuration file|command line|environment)/.test(source))
     .filter(({ name, setting }) => comparable(setting) !== comparable(inQuorate.get(name)))
     .map(({ name, setting }) =>

@@ -83,7 +83,7 @@ export async function loadSchema(
     findings: [...causes.map(findingOf), ...lostPrivileges(ofBuiltIns)],
     skipped: entriesOf(false),
     refused: entriesOf(true),
-    created: entries.filter(({ id }) => !causeOf.has(id)),
+    created: entries.filter((entry) => !causeOf.has(entry.id) && !ofBuiltIns.includes(entry)),
   };
 }
 

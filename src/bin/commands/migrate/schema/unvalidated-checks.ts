@@ -3,6 +3,7 @@
  * returns after the copy, because PostgreSQL checks it in every later update. A domain's constraint returns at the
  * cut-over, because an update of another column sends the old value again.
  */
+import { quoteLiteral } from '../../../../../sql/parser/print/print.ts';
 import { loadValue, saveValue } from '../record.ts';
 import { IS_USER_SCHEMA } from '../relations.ts';
 import type { Queries } from '../server.ts';
@@ -11,35 +12,41 @@ type Kind = 'TABLE' | 'DOMAIN';
 
 const KEY = 'unvalidated checks';
 
-/** A constraint that a table inherits is added and dropped with that of its parent. */
+/**
+ * `id` is the same in both servers, which do not quote all names alike. A constraint that a table inherits is added and
+ * dropped with that of its parent.
+ */
 const CHECKS = `
-  SELECT kind, owner, name, kind || ' ' || owner || ' ' || name AS id, convalidated,
-    regexp_replace(pg_get_constraintdef(oid), ' NOT VALID$', '') AS definition,
-    quote_nullable(obj_description(oid, 'pg_constraint')) AS comment
-  FROM (SELECT c.oid, convalidated, CASE conrelid WHEN 0 THEN 'DOMAIN' ELSE 'TABLE' END AS kind,
-      quote_ident(conname) AS name,
-      CASE conrelid WHEN 0 THEN contypid::regtype::text ELSE conrelid::regclass::text END AS owner
-    FROM pg_constraint c JOIN pg_namespace n ON n.oid = connamespace
-    WHERE contype = 'c' AND coninhcount = 0 AND ${IS_USER_SCHEMA}) checks`;
-type Check = Record<
-  'kind' | 'owner' | 'name' | 'id' | 'convalidated' | 'definition' | 'comment',
-  string
->;
+  SELECT c.oid, CASE conrelid WHEN 0 THEN 'DOMAIN' ELSE 'TABLE' END AS kind,
+    quote_ident(nspname) || '.' || quote_ident(coalesce(relname, typname)) AS owner, quote_ident(conname) AS name,
+    json_build_array(nspname, relname, typname, conname) AS id,
+    regexp_replace(pg_get_constraintdef(c.oid), ' NOT VALID$', '') AS definition,
+    quote_nullable(obj_description(c.oid, 'pg_constraint')) AS comment
+  FROM pg_constraint c JOIN pg_namespace n ON n.oid = connamespace
+    LEFT JOIN pg_class r ON r.oid = conrelid LEFT JOIN pg_type t ON t.oid = contypid
+  WHERE contype = 'c' AND coninhcount = 0 AND ${IS_USER_SCHEMA}`;
+type Check = Record<'oid' | 'kind' | 'owner' | 'name' | 'id' | 'definition' | 'comment', string>;
 
-/** Records and drops the constraints, in the transaction that has created the schema. */
-export async function withholdChecks(transaction: Queries): Promise<void> {
-  const checks = await transaction.rows<keyof Check>(`${CHECKS} WHERE NOT convalidated`);
-  await saveValue(
-    transaction,
-    KEY,
-    checks.map(({ id }) => id),
-  );
-  await drop(transaction, checks);
+/** Drops the constraints in the transaction that has created the schema. Returns their OIDs in PostgreSQL. */
+export async function withholdChecks(postgres: Queries, transaction: Queries): Promise<string[]> {
+  const unvalidated = `${CHECKS} AND NOT convalidated`;
+  const created = await transaction.rows<keyof Check>(unvalidated);
+  await drop(transaction, created);
+  return (await postgres.rows<keyof Check>(unvalidated))
+    .filter(isIn(created))
+    .map(({ oid }) => oid);
+}
+
+/** The record has OIDs, so that a constraint also returns if its table has been renamed in both databases. */
+export function saveWithheldChecks(transaction: Queries, oids: readonly string[]): Promise<void> {
+  return saveValue(transaction, KEY, oids);
 }
 
 /** Drops the constraints of domains again, before Quorate follows PostgreSQL after a cut-over. */
-export async function withholdDomainChecks(quorate: Queries): Promise<void> {
-  await drop(quorate, await recorded(quorate, quorate, 'DOMAIN'));
+export async function withholdDomainChecks(postgres: Queries, quorate: Queries): Promise<void> {
+  const withheld = await recorded(postgres, quorate, 'DOMAIN');
+  if (withheld.length === 0) return;
+  await drop(quorate, (await quorate.rows<keyof Check>(CHECKS)).filter(isIn(withheld)));
 }
 
 /** Adds the missing constraints as PostgreSQL defines them now, and returns their number. It reads no rows. */
@@ -48,8 +55,10 @@ export async function addWithheldChecks(
   quorate: Queries,
   kind: Kind,
 ): Promise<number> {
-  const present = new Set((await recorded(quorate, quorate, kind)).map(({ id }) => id));
-  const missing = (await recorded(postgres, quorate, kind)).filter(({ id }) => !present.has(id));
+  const withheld = await recorded(postgres, quorate, kind);
+  if (withheld.length === 0) return 0;
+  const isPresent = isIn(await quorate.rows<keyof Check>(CHECKS));
+  const missing = withheld.filter((check) => !isPresent(check));
   for (const { owner, name, definition, comment } of missing) {
     await quorate.run(
       `ALTER ${kind} ${owner} ADD CONSTRAINT ${name} ${definition} NOT VALID;
@@ -59,12 +68,19 @@ export async function addWithheldChecks(
   return missing.length;
 }
 
-/** Returns those of the recorded constraints that `server` has. */
-async function recorded(server: Queries, quorate: Queries, kind: Kind): Promise<Check[]> {
+/** Returns the recorded constraints that PostgreSQL still has. */
+async function recorded(postgres: Queries, quorate: Queries, kind: Kind): Promise<Check[]> {
   // A migration that an older release began has no such list.
-  const ids = ((await loadValue(quorate, KEY, [])) as string[]).filter((id) => id.startsWith(kind));
-  if (ids.length === 0) return [];
-  return (await server.rows<keyof Check>(CHECKS)).filter(({ id }) => ids.includes(id));
+  const oids = (await loadValue(quorate, KEY, [])) as string[];
+  if (oids.length === 0) return [];
+  const list = quoteLiteral(`{${oids.join()}}`);
+  const checks = await postgres.rows<keyof Check>(`${CHECKS} AND c.oid = ANY (${list})`);
+  return checks.filter((check) => check.kind === kind);
+}
+
+function isIn(checks: readonly Check[]): (check: Check) => boolean {
+  const ids = new Set(checks.map(({ id }) => id));
+  return ({ id }) => ids.has(id);
 }
 
 async function drop(quorate: Queries, checks: readonly Check[]): Promise<void> {

@@ -3,31 +3,27 @@
  * variables, including the columns that each query gives to a `record`.
  */
 import { SqlError } from '../../../../../../sql/errors/sql-error.ts';
-import type { FunctionCall } from '../../../../../../sql/parser/ast/ast.ts';
 import type { Statement } from '../../../../../../sql/parser/ast/ast-statement.ts';
 import { parseStatements } from '../../../../../../sql/parser/parse.ts';
 import { plannedOf } from '../../../../../../sql/parser/planned-statement.ts';
 import type * as Pl from '../../../../../../sql/parser/plpgsql/ast-plpgsql.ts';
 import type { Names } from '../../../../../../sql/parser/plpgsql/names.ts';
 import { withName } from '../../../../../../sql/parser/plpgsql/names.ts';
-import { printType, quoteAlways, quoteLiteral } from '../../../../../../sql/parser/print/print.ts';
-import { isCall, nodesIn } from '../../../../../../sql/routines/body-nodes.ts';
+import { printType, quoteAlways } from '../../../../../../sql/parser/print/print.ts';
 import type { ResultColumn } from '../../server.ts';
+import type { Failure } from './late-failures.ts';
+import { lateFailuresIn } from './late-failures.ts';
 import type { NamedType, Surroundings, VariableType } from './standalone-sql.ts';
 import { standalone } from './standalone-sql.ts';
 import type { Outcome, StatementTrial } from './statement-trial.ts';
 
-export interface Refusal {
+export interface Refusal extends Failure {
   /** Such as `line 4`. */
   readonly place: string;
-  readonly reason: string;
-  readonly code: string;
 }
 
-/** These functions exist in Quorate, but fail whenever they are called. */
-const ALWAYS_REFUSED = new Set(['pg_logical_emit_message', 'pg_create_physical_replication_slot']);
-/** The kinds of statements that Quorate parses, but may refuse for their options. */
-const CHECKED_WHEN_RUN = /^(?:do$|copy|create|alter)/;
+/** The kinds of statements that Quorate parses, but checks only when they run. */
+const CHECKED_WHEN_RUN = /^(?:do$|copy|create|alter|grant|prepare|declare|text search)/;
 const TEXT: NamedType = { name: 'text', isRow: false };
 const INTEGER: NamedType = { name: 'integer', isRow: false };
 
@@ -228,7 +224,8 @@ export class BodyWalk {
       if (text !== undefined) return await this.script(text, names);
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
-      return this.#compile(text ?? '');
+      // PostgreSQL has not checked the string either, so it may be broken in both.
+      if (error.sqlState === '0A000') this.#refuse(error.message, error.sqlState);
     }
     this.isIncomplete = true;
     return undefined;
@@ -242,21 +239,21 @@ export class BodyWalk {
     const { trial } = this.#options;
     const { statement, start, end } = sql.parsed;
     const written = sql.text.slice(start, end);
-    if (statement.kind === 'set')
-      return this.#judge(await trial.run(written, statement.name === 'search_path'));
+    if (statement.kind === 'set' || statement.kind === 'reset' || statement.kind === 'show')
+      return this.#judge(await trial.useSetting(statement.name ?? '', written));
     if (isTemporary(statement)) {
       const { text, isApproximate } = standalone(sql, this.#options, 'nulls');
       const empty = `${text.replace(/\sWITH\s+(?:NO\s+)?DATA\s*$/i, '')} WITH NO DATA`;
       const create = statement.kind === 'create table as' ? empty : written;
       return this.#judge(await trial.run(create, true), isApproximate);
     }
-    if (statement.kind === 'show') return this.#judge(await trial.run(written, false));
     if (statement.kind === 'unsupported' && statement.missing === undefined)
       this.#refuse(`${statement.phrase} is not supported`, '0A000');
     this.isIncomplete ||= CHECKED_WHEN_RUN.test(statement.kind);
     const hasQuery = ['call', 'explain', 'create table as'].includes(statement.kind);
     if (plannedOf(statement) === undefined && !hasQuery) return undefined;
-    for (const call of nodesIn(statement).filter(isCall)) await this.#call(call);
+    for (const { reason, code } of await lateFailuresIn(statement, trial))
+      this.#refuse(reason, code);
     const { text, isApproximate, systemField } = standalone(sql, this.#options);
     // In PostgreSQL, only NEW and OLD are stored rows that have system columns.
     if (systemField === undefined || systemField.slot > 1 || !this.#options.isTrigger)
@@ -265,24 +262,15 @@ export class BodyWalk {
     return undefined;
   }
 
-  /** Finds the calls that compile, but fail when they run. */
-  async #call({ name, args: [first, second] }: FunctionCall): Promise<void> {
-    if (ALWAYS_REFUSED.has(name)) this.#refuse(`function ${name} is not supported`, '0A000');
-    const needsSetting =
-      name === 'set_config' || (name === 'current_setting' && second === undefined);
-    if (!needsSetting || first?.kind !== 'string') return;
-    const read = `SELECT pg_catalog.current_setting(${quoteLiteral(first.value)})`;
-    this.#judge(await this.#options.trial.run(read, false));
-  }
-
   async #compile(text: string, isApproximate = false): Promise<Columns> {
     return this.#judge(await this.#options.trial.compile(text), isApproximate);
   }
 
-  #judge({ columns, inQuorate, inPostgres }: Outcome, isApproximate = false): Columns {
-    if (inQuorate === undefined) return columns;
-    if (isApproximate) this.isIncomplete = true;
-    else if (inPostgres === undefined) this.#refuse(inQuorate.reason, inQuorate.code);
+  #judge(outcome: Outcome, isApproximate = false): Columns {
+    if (outcome.error === undefined) return outcome.columns;
+    const { error, inPostgres } = outcome;
+    if (isApproximate || inPostgres === 'unknown') this.isIncomplete = true;
+    else if (inPostgres === 'accepted') this.#refuse(error.reason, error.code);
     return undefined;
   }
 

@@ -1,21 +1,27 @@
 /**
  * Finds the SQL and PL/pgSQL functions that work in PostgreSQL and would fail in Quorate. Creating a function does not
- * show that, because the names in its body are resolved only when it runs.
+ * show that, because the names in its body are resolved only when it runs. Also finds the other objects, such as
+ * defaults and views, with an expression that fails only when it is evaluated.
  */
 import { SqlError } from '../../../../../../sql/errors/sql-error.ts';
+import { parseStatements } from '../../../../../../sql/parser/parse.ts';
 import type { EnclosingRoutine } from '../../../../../../sql/parser/plpgsql/commands.ts';
 import type { Names } from '../../../../../../sql/parser/plpgsql/names.ts';
 import { withName } from '../../../../../../sql/parser/plpgsql/names.ts';
 import { parseBody } from '../../../../../../sql/parser/plpgsql/parse-body.ts';
+import { asStatements } from '../../../../../../sql/parser/standard-body.ts';
 import type { Migration } from '../../migration.ts';
 import { listed } from '../../migration.ts';
 import { IS_USER_SCHEMA } from '../../relations.ts';
+import type { DumpEntry } from '../../schema/dump-entries.ts';
 import type { LoadedSchema } from '../../schema/load-schema.ts';
 import type { Queries } from '../../server.ts';
 import type { Finding } from '../findings.ts';
 import { problem, shellArgument, warning } from '../findings.ts';
 import type { Refusal, WalkOptions } from './body-walk.ts';
 import { BodyWalk } from './body-walk.ts';
+import { lateFailuresIn } from './late-failures.ts';
+import { SourceCompiler } from './source-compiler.ts';
 import type { NamedType, VariableType } from './standalone-sql.ts';
 import { StatementTrial } from './statement-trial.ts';
 
@@ -76,11 +82,10 @@ export async function checkFunctions(
 ): Promise<Finding[]> {
   const objects = new Map(created.map(({ catalog, oid, object }) => [`${catalog} ${oid}`, object]));
   const functions = await postgres.rows<keyof FunctionRow>(FUNCTIONS);
-  if (functions.length === 0) return [];
   const triggers = (await postgres.rows<keyof TriggerRow>(TRIGGERS)).filter(({ oid }) =>
     objects.has(`${PG_TRIGGER} ${oid}`),
   );
-  const defaultPath = await searchPathOf(postgres, signal);
+  const defaultPath = await searchPathOf(postgres);
   const typesByOid = await listTypes(transaction);
   const typesByName = new Map([...typesByOid.values()].map((type) => [type.name, type]));
   // The report already has the cause of an error about a refused object.
@@ -89,9 +94,9 @@ export async function checkFunctions(
     !/^42(?:P01|883|704)$/.test(code) || !reason.split(/[ ".(]/).some((word) => missing.has(word));
 
   return postgres.withSession(signal, async (source) => {
-    await source.run('BEGIN');
-    const context = { trial: new StatementTrial(source, transaction), typesByOid, typesByName };
-    const findings: Finding[] = [];
+    const trial = new StatementTrial(await SourceCompiler.open(source), transaction);
+    const context = { trial, typesByOid, typesByName };
+    const findings = await trial.within('', () => checkDefinitions(trial, created, accepted));
     for (const [i, row] of functions.entries()) {
       const object = objects.get(`${PG_PROC} ${row.oid}`);
       if (object === undefined) continue;
@@ -102,7 +107,7 @@ export async function checkFunctions(
       let isIncomplete = false;
       for (const trigger of uses) {
         const path = row.path || defaultPath;
-        const walk = await context.trial.within(path, () => walkBody(context, row, trigger));
+        const walk = await trial.within(path, () => walkBody(context, row, trigger));
         isIncomplete ||= walk.isIncomplete;
         for (const { place, reason, code } of walk.refusals.filter(isNew)) {
           const text = `${place}: ${reason} (${code})`;
@@ -112,26 +117,44 @@ export async function checkFunctions(
       if (refusals.size > 0) findings.push(refusalOf(object, refusals, accepted.includes(object)));
       if (!isIncomplete) continue;
       const text =
-        'The function has statements that cannot be compiled before it runs, such as dynamic SQL or DDL.';
+        'Some statements cannot be checked before they run, such as dynamic SQL, DDL, or a query of a missing table.';
       findings.push(warning(object, text, 'Test the function in Quorate.'));
     }
-    await source.run('ROLLBACK');
     return findings;
   });
 }
 
-/** Returns the application's search path, followed by all other schemas, which a role's own path may include. */
-async function searchPathOf(postgres: Migration['postgres'], signal: AbortSignal): Promise<string> {
-  const schemas = await postgres.withSession(
-    signal,
-    (session) =>
-      session.values(
-        `SELECT quote_ident(nspname) FROM pg_namespace n WHERE ${IS_USER_SCHEMA}
-         ORDER BY array_position(current_schemas(false), nspname) NULLS LAST, nspname`,
-      ),
-    { kind: 'defaults' },
+async function checkDefinitions(
+  trial: StatementTrial,
+  entries: readonly DumpEntry[],
+  accepted: readonly string[],
+): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  for (const { object, statements } of entries) {
+    const failures = await lateFailuresIn(statements.map(treesOf), trial);
+    if (failures.length === 0) continue;
+    const refusals = new Map(failures.map(({ reason, code }) => [`${reason} (${code})`, []]));
+    findings.push(refusalOf(object, refusals, accepted.includes(object)));
+  }
+  return findings;
+}
+
+/** Returns the syntax trees of a definition, including that of a function's body in the SQL-standard form. */
+function treesOf(sql: string): object[] {
+  return parseStatements(sql).flatMap(({ statement }) =>
+    statement.kind === 'create routine' && statement.standardBody !== undefined
+      ? [statement, ...treesOf(asStatements(statement.standardBody))]
+      : statement,
   );
-  return schemas.join(', ');
+}
+
+/** Returns the application's search path, followed by all schemas, which a role's own path may include. */
+async function searchPathOf(postgres: Queries): Promise<string> {
+  const path = await postgres.value("SELECT reset_val FROM pg_settings WHERE name = 'search_path'");
+  const schemas = await postgres.values(
+    `SELECT quote_ident(nspname) FROM pg_namespace n WHERE ${IS_USER_SCHEMA} ORDER BY nspname`,
+  );
+  return [path || '""', ...schemas].join(', ');
 }
 
 async function listTypes(quorate: Queries): Promise<Map<number, NamedType>> {
@@ -227,7 +250,7 @@ function refusalOf(
   );
   const more = lines.length - REFUSALS_SHOWN_MAX;
   const text = [
-    `The body of ${object} would fail in Quorate:`,
+    `The ${object} would fail in Quorate:`,
     ...lines.slice(0, REFUSALS_SHOWN_MAX).map((line) => `  ${line}`),
     ...(more > 0 ? [`  and ${more} more`] : []),
   ].join('\n');

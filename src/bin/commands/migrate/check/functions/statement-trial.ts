@@ -1,27 +1,26 @@
 /**
- * Tries statements in Quorate, and asks PostgreSQL about those that Quorate refuses. A statement that both refuse is
- * broken already, so only a difference counts. Both sessions are in a transaction, and all effects are rolled back.
+ * Tries statements in Quorate, in a transaction, and rolls back their effects. A statement that PostgreSQL refuses too
+ * is broken already, so each error comes with PostgreSQL's verdict.
  */
 import { quoteLiteral } from '../../../../../../sql/parser/print/print.ts';
 import type { Queries, ResultColumn } from '../../server.ts';
 import { StatementError } from '../../server.ts';
+import type { SourceCompiler, Verdict } from './source-compiler.ts';
 
-export interface Outcome {
-  /** Undefined if Quorate refuses the statement. */
-  readonly columns?: readonly ResultColumn[];
-  readonly inQuorate?: StatementError;
-  /** Set only if Quorate refuses the statement too. */
-  readonly inPostgres?: StatementError | undefined;
-}
+export type Outcome =
+  | { readonly columns?: readonly ResultColumn[]; readonly error?: undefined }
+  | { readonly error: StatementError; readonly inPostgres: Verdict };
 
 /** PostgreSQL reports these errors only when it plans or runs a statement, so its silence proves nothing. */
 const REPORTED_LATER = /^(?:42P10|22012|22003|23)/;
+const NOT_SUPPORTED = '0A000';
+const UNKNOWN_SETTING = '42704';
 
 export class StatementTrial {
-  readonly #postgres: Queries;
+  readonly #postgres: SourceCompiler;
   readonly #quorate: Queries;
 
-  constructor(postgres: Queries, quorate: Queries) {
+  constructor(postgres: SourceCompiler, quorate: Queries) {
     this.#postgres = postgres;
     this.#quorate = quorate;
   }
@@ -29,40 +28,49 @@ export class StatementTrial {
   /** Calls `use` with a search path, and then undoes what it has run. */
   async within<T>(searchPath: string, use: () => Promise<T>): Promise<T> {
     const set = `SELECT pg_catalog.set_config('search_path', ${quoteLiteral(searchPath)}, true)`;
-    await this.#inBoth(`SAVEPOINT body; ${set}; SAVEPOINT statement`);
+    await this.#quorate.run(`SAVEPOINT body; ${set}; SAVEPOINT statement`);
     const result = await use();
-    await this.#inBoth('ROLLBACK TO body; RELEASE body');
+    await this.#quorate.run('ROLLBACK TO body; RELEASE body');
     return result;
   }
 
   /** Compiles a statement without running it. */
   async compile(sql: string): Promise<Outcome> {
-    const columns = await orError(this.#quorate, this.#quorate.describe(sql));
+    const columns = await this.#orError(this.#quorate.describe(sql));
     if (!(columns instanceof StatementError)) return { columns };
     if (REPORTED_LATER.test(columns.code)) return {};
-    const other = await orError(this.#postgres, this.#postgres.describe(sql));
-    return { inQuorate: columns, inPostgres: other instanceof StatementError ? other : undefined };
+    const searchPath = (await this.#quorate.value('SHOW search_path')) ?? '';
+    return outcomeOf(columns, await this.#postgres.judge(sql, searchPath, columns.code));
   }
 
-  /** Runs a statement in both servers. With `isKept`, the following statements see its effect. */
-  async run(sql: string, isKept: boolean): Promise<Outcome> {
+  /** Runs a statement in Quorate only. With `isKept`, the following statements see its effect. */
+  async run(sql: string, isKept = false): Promise<Outcome> {
     const script = `${sql}\n; ${isKept ? 'SAVEPOINT' : 'ROLLBACK TO'} statement`;
-    const inQuorate = await orError(this.#quorate, this.#quorate.run(script));
-    const inPostgres = await orError(this.#postgres, this.#postgres.run(script));
-    return inQuorate ? { inQuorate, inPostgres: inPostgres ?? undefined } : {};
+    const error = await this.#orError(this.#quorate.run(script));
+    return error instanceof StatementError ? outcomeOf(error, 'unknown') : {};
   }
 
-  async #inBoth(sql: string): Promise<void> {
-    await Promise.all([this.#postgres.run(sql), this.#quorate.run(sql)]);
+  /** Runs a statement that reads or changes a setting. */
+  async useSetting(name: string, sql: string): Promise<Outcome> {
+    const outcome = await this.run(sql, name === 'search_path');
+    const { error } = outcome;
+    if (error?.code !== UNKNOWN_SETTING) return outcome;
+    return { error, inPostgres: this.#postgres.hasSetting(name) ? 'accepted' : 'refused' };
+  }
+
+  async #orError<T>(answer: Promise<T>): Promise<T | StatementError> {
+    try {
+      return await answer;
+    } catch (error) {
+      if (!(error instanceof StatementError) || error.isTransient) throw error;
+      await this.#quorate.run('ROLLBACK TO statement');
+      return error;
+    }
   }
 }
 
-async function orError<T>(server: Queries, answer: Promise<T>): Promise<T | StatementError> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (!(error instanceof StatementError) || error.isTransient) throw error;
-    await server.run('ROLLBACK TO statement');
-    return error;
-  }
+/** Without an answer from PostgreSQL, only an unsupported feature is certain to be a difference. */
+function outcomeOf(error: StatementError, verdict: Verdict): Outcome {
+  const isCertain = verdict === 'unknown' && error.code === NOT_SUPPORTED;
+  return { error, inPostgres: isCertain ? 'accepted' : verdict };
 }
