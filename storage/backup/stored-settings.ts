@@ -2,7 +2,7 @@
  * Reads the key and the retention with which a location was written. They are in the manifests, so they outlive a
  * cancelled job and apply to other clusters too.
  */
-import { BackupError } from '../../src/base/kv/backups.ts';
+import type { KeyOptions } from '../../src/base/kv/backups.ts';
 import type { Archive } from './archive.ts';
 import type { Chain } from './chains.ts';
 import { isUnreadable, segmentFile } from './chains.ts';
@@ -38,14 +38,15 @@ export async function storedKey(
 }
 
 /**
- * Throws if the location already had an encrypted chain at the time of one of these unencrypted points, unless this
- * cluster wrote that point itself. Only encrypted backups are authenticated, so anyone could have added it.
+ * Warns if the location already had an encrypted chain at the time of one of these unencrypted points, unless this
+ * cluster wrote that point itself. Only encrypted backups are authenticated, so anyone could have added it. This is
+ * not an error, because an earlier release wrote such backups whenever the key was omitted.
  */
-export async function refuseUnexpectedPlaintext(
+export async function warnOfPlaintext(
   archive: Archive,
   chains: readonly Chain[],
   plain: readonly RestorePoint[],
-  own: OwnChains,
+  { own, onWarning }: { readonly own: OwnChains; readonly onWarning: KeyOptions['onWarning'] },
 ): Promise<void> {
   const [point] = plain
     .filter(({ chain }) => !own.has(chain.name) || own.get(chain.name) !== undefined)
@@ -57,10 +58,8 @@ export async function refuseUnexpectedPlaintext(
     [...own].find(([chain, name]) => name !== undefined && hasBegun(chain))?.[1] ??
     (await storedKey(archive, begun, own)).name;
   if (key === undefined) return;
-  throw new BackupError(
-    'not_encrypted',
-    `backup "${point.chain.name}" in "${archive.store.location}" is not encrypted, although an earlier one has key "${key}"`,
-    'Anyone who can write to the location could have added it. Give the option "unencrypted" if you trust it. SHOW BACKUPS lists the key of each backup.',
+  onWarning?.(
+    `backup "${point.chain.name}" in "${archive.store.location}" is not encrypted, although an earlier one has key "${key}"; give the option "key" to refuse such backups`,
   );
 }
 

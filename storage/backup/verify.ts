@@ -30,13 +30,13 @@ import { forEachAtOnce, prefetch } from './prefetch.ts';
 import type { RestorePoint } from './restore-point.ts';
 import { Snapshot, notConsecutive } from './snapshot.ts';
 import type { OwnChains } from './stored-settings.ts';
-import { refuseUnexpectedPlaintext } from './stored-settings.ts';
+import { warnOfPlaintext } from './stored-settings.ts';
 
 /** The location is listed again after about this many damaged files, to see whether they have expired. */
 const SUSPECTS_MAX = 1000;
 const DROPPED_INDEX_BYTES = 100;
 
-export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key' | 'allowsUnencrypted'> {
+export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key' | 'onWarning'> {
   readonly own?: OwnChains;
   /** Called once for each file that is damaged or missing. */
   readonly onDamage: (error: DamagedFile) => void;
@@ -48,8 +48,8 @@ export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key' | 'al
 }
 
 /**
- * Throws if a key, the format or the store prevents the verification. It also throws for any unencrypted backup that
- * a restore with the same options would refuse.
+ * Throws if a key, the format or the store prevents the verification. If a key is named, every backup must be
+ * encrypted, as for a restore.
  */
 export async function verifyArchive(
   archive: Archive,
@@ -61,11 +61,11 @@ export async function verifyArchive(
   const verifier = new Verifier(archive, options);
   for (const chain of chains) await verifier.checkChain(chain);
   await verifier.reportSuspects();
-  const { key, allowsUnencrypted = false, own = new Map() } = options;
+  const { key, onWarning, own = new Map() } = options;
   const { plain } = verifier;
   const newest = plain.at(-1);
   if (key !== undefined && newest !== undefined) throw notEncrypted(archive, key, newest.manifest);
-  if (!allowsUnencrypted) await refuseUnexpectedPlaintext(archive, listed, plain, own);
+  await warnOfPlaintext(archive, listed, plain, { own, onWarning });
   return verifier.result;
 }
 

@@ -1,6 +1,6 @@
 /** The checks that all statements for backups and restores make, and the reading of their options. */
 import { parseBackupLocation } from '../../../src/base/kv/backup-location.ts';
-import type { Backups, KeyOptions } from '../../../src/base/kv/backups.ts';
+import type { Backups } from '../../../src/base/kv/backups.ts';
 import type { Steps } from '../../../src/base/steps.ts';
 import { wait } from '../../../src/base/steps.ts';
 import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
@@ -66,18 +66,6 @@ function serviceOf(ctx: BackupContext): Backups {
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
     'backups are not available on this node',
     { hint: 'Use a node that was started with --backup-dir or with an S3 endpoint.' },
-  );
-}
-
-/** The options of every statement that writes or reads the contents of a backup. */
-export const KEY_OPTIONS = ['key', 'unencrypted'] as const;
-
-export function keyOptionsOf(given: BackupOptions<(typeof KEY_OPTIONS)[number]>): KeyOptions {
-  const [key, allowsUnencrypted] = [given.text('key'), given.flag('unencrypted')];
-  if (key === undefined || !allowsUnencrypted) return { key, allowsUnencrypted };
-  throw new SqlError(
-    SQLSTATE.INVALID_PARAMETER_VALUE,
-    'options "key" and "unencrypted" cannot be used together',
   );
 }
 

@@ -30,8 +30,6 @@ import type { SessionWith } from '../state/session-context.ts';
 import type { BackupContext } from './backup-access.ts';
 import {
   BackupOptions,
-  KEY_OPTIONS,
-  keyOptionsOf,
   requireBackupPrivilege,
   requireBackups,
   requireLocation,
@@ -111,7 +109,7 @@ function* readAllowed<T>(
   return result;
 }
 
-function warn(ctx: Context, sink: ResultSink, message: string): void {
+export function warn(ctx: Pick<Context, 'notice'>, sink: ResultSink, message: string): void {
   ctx.notice(sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message });
 }
 
@@ -136,7 +134,8 @@ function requestOf({ options }: Backup): BackupRequest {
     ...kinds,
     'full_every',
     'keep',
-    ...KEY_OPTIONS,
+    'key',
+    'unencrypted',
   ]);
   const [kind = 'full', other] = kinds.filter((each) => given.flag(each));
   if (other !== undefined)
@@ -144,7 +143,9 @@ function requestOf({ options }: Backup): BackupRequest {
   const fullEveryMs = durationOf('full_every', given.text('full_every'));
   if (fullEveryMs !== undefined && kind !== 'continuous')
     throw invalidOption('option "full_every" requires option "continuous"');
-  const { key, allowsUnencrypted: isUnencrypted } = keyOptionsOf(given);
+  const [key, isUnencrypted] = [given.text('key'), given.flag('unencrypted')];
+  if (key !== undefined && isUnencrypted)
+    throw invalidOption('options "key" and "unencrypted" cannot be used together');
   return { kind, fullEveryMs, keepMs: durationOf('keep', given.text('keep')), key, isUnencrypted };
 }
 
@@ -226,14 +227,21 @@ export function* verifyBackup(
   { location, options }: VerifyBackup,
   sink: ResultSink,
 ): Steps<string> {
-  const given = new BackupOptions('VERIFY BACKUP', options, ['deep', ...KEY_OPTIONS]);
+  const given = new BackupOptions('VERIFY BACKUP', options, ['deep', 'key']);
   const named: BackupError[] = [];
   let count = 0;
   const onDamage = (error: BackupError): void => {
     if (++count <= NAMED_MAX) named.push(error);
     else if (count <= WARNINGS_MAX) warn(ctx, sink, error.message);
   };
-  const how = { isDeep: given.flag('deep'), ...keyOptionsOf(given), signal: ctx.signal, onDamage };
+  const onWarning = (message: string): void => warn(ctx, sink, message);
+  const how = {
+    isDeep: given.flag('deep'),
+    key: given.text('key'),
+    signal: ctx.signal,
+    onDamage,
+    onWarning,
+  };
   const { fulls, segments, files, sizeBytes, comparedFulls } = yield* readAllowed(
     ctx,
     'VERIFY BACKUP',

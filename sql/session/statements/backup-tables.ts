@@ -15,9 +15,9 @@ import { execPorts } from '../run/execution.ts';
 import type { Job } from '../run/job.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { BackupOptions, KEY_OPTIONS, keyOptionsOf, requireBackups } from './backup-access.ts';
+import { BackupOptions, requireBackups } from './backup-access.ts';
 import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
-import { columnsOf } from './backup-statements.ts';
+import { columnsOf, warn } from './backup-statements.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { ROWS_PER_OBJECT } from './session-editor.ts';
 
@@ -38,13 +38,14 @@ export function* showBackupTables(
 ): Steps<string> {
   const backups = requireBackups(ctx, NAME);
   requireNoTransactionBlock(ctx, NAME);
-  const keyOptions = keyOptionsOf(new BackupOptions(NAME, options, KEY_OPTIONS));
+  const key = new BackupOptions(NAME, options, ['key']).text('key');
   const { values: parameters, types: parameterTypes } = job.parameters;
   const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
+  const onWarning = (message: string): void => warn(ctx, sink, message);
   return yield* withBackupMemory(ctx, function* (reserve) {
     reserve(BUFFER_BYTES);
     const snapshot = yield* wait(
-      backups.open(location, { asOf, ...keyOptions, signal: ctx.signal, reserve }),
+      backups.open(location, { asOf, key, onWarning, signal: ctx.signal, reserve }),
     );
     try {
       const yielder = new Yielder(execPorts(ctx));

@@ -20,8 +20,9 @@ import { decodeState, encodeState } from '../sequences/sequence-numbers.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import { microsOfTimestamp } from '../session-env.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { BackupOptions, KEY_OPTIONS, keyOptionsOf, requireBackups } from './backup-access.ts';
+import { BackupOptions, requireBackups } from './backup-access.ts';
 import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
+import { warn } from './backup-statements.ts';
 import { insideTransactionBlock } from './block-checks.ts';
 import { runInOwnTransaction } from './schema-changes.ts';
 import { ROWS_PER_OBJECT } from './session-editor.ts';
@@ -69,8 +70,8 @@ function* restore(
     throw insideTransactionBlock(TAG);
   const names =
     target.kind === 'tables'
-      ? ([...KEY_OPTIONS, 'database', 'drop_foreign_keys'] as const)
-      : KEY_OPTIONS;
+      ? (['key', 'database', 'drop_foreign_keys'] as const)
+      : (['key'] as const);
   const options = new BackupOptions<(typeof names)[number]>(TAG, given, names);
   const { shared, signal } = ctx;
   const database =
@@ -79,9 +80,10 @@ function* restore(
   const { values: parameters, types: parameterTypes } = job.parameters;
   const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
 
+  const onWarning = (message: string): void => warn(ctx, mode.sink, message);
   reserve(BUFFER_BYTES);
   const snapshot = yield* wait(
-    backups.open(location, { asOf, ...keyOptionsOf(options), signal, reserve }),
+    backups.open(location, { asOf, key: options.text('key'), onWarning, signal, reserve }),
   );
   try {
     ctx.effects.noteLasting('it ran RESTORE');

@@ -81,8 +81,8 @@ export type ReserveMemory = (bytes: number) => void;
 export interface KeyOptions {
   /** The name of a configured key, which makes encryption mandatory. Defaults to the name in the backup. */
   readonly key: string | undefined;
-  /** Accepts an unencrypted backup from a time at which the location already had an encrypted one. */
-  readonly allowsUnencrypted?: boolean | undefined;
+  /** Called for an unencrypted backup from a time at which the location already had an encrypted one. */
+  readonly onWarning?: (message: string) => void;
 }
 
 export interface OpenOptions extends KeyOptions {

@@ -15,14 +15,11 @@ const CLIENT_FLAGS = {
 
 export type ClientFlags = FlagValues<typeof CLIENT_FLAGS>;
 
-const READ_KEY_FLAGS = {
-  key: {
-    value: 'name',
-    description: 'Name of the key that decrypts the backup.',
-    shownDefault: 'the name with which the backup was taken',
-  },
-  unencrypted: { description: 'Accept an unencrypted backup that follows an encrypted one.' },
-} as const satisfies Flags;
+const READ_KEY_FLAG = {
+  value: 'name',
+  description: 'Name of the key that decrypts the backup.',
+  shownDefault: 'the name with which the backup was taken',
+} as const;
 
 const CREATE_FLAGS = {
   continuous: { description: 'Keep backing up all changes, until the job is canceled.' },
@@ -66,7 +63,7 @@ export type ListFlags = FlagValues<typeof LIST_FLAGS>;
 
 const VERIFY_FLAGS = {
   deep: { description: 'Also check that each full backup and its changes add up to the next one.' },
-  ...READ_KEY_FLAGS,
+  key: READ_KEY_FLAG,
   ...CLIENT_FLAGS,
   ...LIST_FLAGS,
 } as const satisfies Flags;
@@ -81,7 +78,7 @@ const TABLES_FLAGS = {
     description: `Time whose tables are listed, ${AS_OF_EXAMPLES}`,
     shownDefault: 'the newest restorable point',
   },
-  ...READ_KEY_FLAGS,
+  key: READ_KEY_FLAG,
   ...CLUSTER_FLAGS,
 } as const satisfies Flags;
 
@@ -166,7 +163,7 @@ const RESTORE_FLAGS = {
     description: `Time to restore, ${AS_OF_EXAMPLES}`,
     shownDefault: 'the newest restorable point',
   },
-  ...READ_KEY_FLAGS,
+  key: READ_KEY_FLAG,
   ...CLIENT_FLAGS,
 } as const satisfies Flags;
 

@@ -49,8 +49,8 @@ export function verifyDirectly(location: string, flags: VerifyFlags): Promise<nu
       damagedCount++;
       report({ message });
     };
-    const { deep: isDeep, key, unencrypted: allowsUnencrypted } = flags;
-    const options = { isDeep, key, allowsUnencrypted, onDamage, droppedIndexOf };
+    const onWarning = (message: string): void => report({ severity: 'WARNING', message });
+    const options = { isDeep: flags.deep, key: flags.key, onDamage, onWarning, droppedIndexOf };
     const result = await verifyArchive(archive, await listChains(archive), options);
     if (damagedCount > 0) return 1;
     const { fulls, segments, files, sizeBytes, comparedFulls } = result;

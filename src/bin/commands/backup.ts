@@ -41,15 +41,14 @@ export async function runList(location: string, flags: ListFlags): Promise<numbe
 }
 
 export function runTables(location: string, flags: TablesFlags): Promise<number> {
-  const clauses =
-    asOfClause(flags['as-of']) + withOptions({ key: flags.key, unencrypted: flags.unencrypted });
+  const clauses = asOfClause(flags['as-of']) + withOptions({ key: flags.key });
   return runBackupStatement(`SHOW BACKUP TABLES IN ${quoteLiteral(location)}${clauses}`, flags);
 }
 
 export async function runVerify(location: string, flags: VerifyFlags): Promise<number> {
   if (namesStore(flags))
     return (await import('./backup-direct.ts')).verifyDirectly(location, flags);
-  const options = withOptions({ deep: flags.deep, key: flags.key, unencrypted: flags.unencrypted });
+  const options = withOptions({ deep: flags.deep, key: flags.key });
   return runBackupStatement(`VERIFY BACKUP ${quoteLiteral(location)}${options}`, flags);
 }
 

@@ -39,8 +39,8 @@ function runRestore(
   flags: RestoreFlags,
   options: StatementOptions = {},
 ): Promise<number> {
-  const { from, 'as-of': time, key, unencrypted } = flags;
-  const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOfClause(time)}${withOptions({ key, unencrypted, ...options })}`;
+  const { from, 'as-of': time, key } = flags;
+  const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOfClause(time)}${withOptions({ key, ...options })}`;
   return runBackupStatement(sql, flags, { kind: 'restore', location: from });
 }
 

@@ -9,6 +9,7 @@ import { START_UNIX_MS, linesOf, makeHarness, virtualEnv } from '../../support/s
 
 const { signal } = new AbortController();
 const DAY_MS = 86_400_000;
+const HAS_KEY: unknown = expect.stringMatching(/^WARNING: .* is not encrypted, .* has key "k1"/);
 
 async function start(stores = new MemoryStores(), clock = { aheadMs: 0 }) {
   const harness = makeHarness({ wallMs: () => START_UNIX_MS + clock.aheadMs }, undefined, stores);
@@ -69,30 +70,28 @@ describe('encryption', () => {
     expect(await keys()).toEqual(['k1', '', 'k1']);
   });
 
-  it('makes readers refuse a later unencrypted backup that the cluster has not written', async () => {
-    const { stores, run, column, backUp } = await start();
+  it('makes readers warn of a later unencrypted backup that the cluster has not written', async () => {
+    const { stores, run, column, backUp, notices } = await start();
     await run('CREATE TABLE t AS SELECT 1');
     const [earlier] = await column("BACKUP TO 'file:a'", 2);
     await backUp("key = 'k1'");
     await backUp('standalone, unencrypted');
     const other = await start(stores, { aheadMs: 1000 });
     for (const verb of ['VERIFY BACKUP', 'SHOW BACKUP TABLES IN', 'RESTORE TABLE t AS u FROM']) {
-      await run(`${verb} 'file:a'`);
-      await expect(other.run(`${verb} 'file:a'`)).rejects.toMatchObject(
-        failure('22023', 'has key "k1"'),
-      );
-      await other.run(`${verb} 'file:a' WITH (unencrypted)`);
+      expect(await notices(`${verb} 'file:a'`)).toEqual([]);
+      expect(await other.notices(`${verb} 'file:a'`)).toEqual([HAS_KEY]);
     }
-    await other.run(`RESTORE TABLE t FROM 'file:a' AS OF SYSTEM TIME '${earlier}'`);
+    const before = `RESTORE TABLE t FROM 'file:a' AS OF SYSTEM TIME '${earlier}'`;
+    expect(await other.notices(before)).toEqual([]);
   });
 
   it('is remembered by the job if the encrypted backups are replaced', async () => {
-    const { stores, run, backUp } = await start();
+    const { stores, notices, backUp } = await start();
     await backUp("key = 'k1'");
     stores.objects.clear();
     await (await start(stores, { aheadMs: 1000 })).backUp();
     for (const verb of ['VERIFY BACKUP', 'RESTORE DATABASE postgres AS copy FROM'])
-      await expect(run(`${verb} 'file:a'`)).rejects.toMatchObject(failure('22023', 'has key "k1"'));
+      expect(await notices(`${verb} 'file:a'`)).toContainEqual(HAS_KEY);
   });
 
   it('of a chain outlasts a standalone backup with another key', async () => {
