@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { Headed, LeaderResponse, LeaseWithTtl } from '../../src/app/etcd/etcd-api.ts';
 import { Candidates } from '../../src/app/etcd/services/candidates.ts';
 import { must } from '../../src/base/assert.ts';
-import { bytes, pairOf, put, textOf, watching } from '../support/etcd-requests.ts';
+import { bytes, pairOf, put, range, textOf, watching } from '../support/etcd-requests.ts';
 import { callBy, EtcdSetting, Received, ROOT } from './etcd-setting.ts';
 
 const name = bytes('job');
@@ -136,6 +136,43 @@ describe("etcd's locks and elections", () => {
       expect([outcomes, watch.texts]).toEqual([['1 wins'], ['job/1=']]);
     },
   );
+
+  it('leaves the entry of a retry to it, if an abandoned call starts late', async () => {
+    const etcd = await EtcdSetting.start({}, 1);
+    await grant(etcd, [1n, 2n]);
+    const api = etcd.at(1);
+    const { key } = await etcd.settle(api.lock({ name, lease: 1n }, ROOT));
+    const retry = api.lock({ name, lease: 2n }, ROOT);
+    await etcd.pass(300);
+    const cancel = new AbortController();
+    cancel.abort();
+    const late = api.lock({ name, lease: 2n }, callBy(undefined, cancel));
+    await expect(etcd.settle(late)).rejects.toThrow();
+    await etcd.pass(300);
+    await etcd.settle(api.unlock({ key }, ROOT));
+    expect(textOf((await etcd.settle(retry)).key)).toBe('job/2');
+  });
+
+  it('withdraws a canceled call although the bootstrap superuser cannot log in', async () => {
+    const etcd = await EtcdSetting.start({}, 1);
+    const api = etcd.at(1);
+    await grant(etcd, [1n, 2n]);
+    const said = await etcd.sql(
+      'CREATE ROLE admin SUPERUSER LOGIN',
+      'ALTER ROLE postgres NOLOGIN',
+      `SELECT oid FROM pg_roles WHERE rolname = 'admin'`,
+    );
+    const admin = Number(said.at(-1)?.split(' ').at(-1));
+    await etcd.settle(api.lock({ name, lease: 1n }, callBy(admin)));
+    const cancel = new AbortController();
+    const waiting = api.lock({ name, lease: 2n }, callBy(admin, cancel));
+    await etcd.pass(300);
+    cancel.abort();
+    await expect(etcd.settle(waiting)).rejects.toThrow('canceled');
+    await etcd.pass(300);
+    const { kvs } = await etcd.settle(api.range(range('job..'), callBy(admin)));
+    expect(kvs.map(pairOf)).toEqual(['job/1=']);
+  });
 
   it('reports each leader and proclamation to an observer', async () => {
     const etcd = await EtcdSetting.start({}, 1);

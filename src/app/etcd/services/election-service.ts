@@ -1,5 +1,4 @@
 /** etcd's Lock and Election services. A lock is an election whose candidates have no value. */
-import { BOOTSTRAP } from '../../../../sql/catalog/roles/roles-descriptor.ts';
 import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
 import { abandon } from '../../../base/maybe-promise.ts';
 import type { Headed, LeaderKey, LeaderResponse, ResponseStream } from '../etcd-api.ts';
@@ -37,28 +36,38 @@ export class ElectionService {
     const lease =
       request.lease || (await this.#leases.grant({ id: 0n, ttl: DEFAULT_TTL_SECONDS }, caller)).id;
     const key = candidateKey(name, lease);
-    const enqueue = {
-      compare: [isCreatedAt(key, 0)],
-      success: [putOf(key, value ?? NO_BYTES, lease)],
-      // Taking over an entry changes its revision, which keeps earlier calls from withdrawing it.
-      failure: [{ requestRange: keyRequest(key) }, putOf(key, value, lease)],
-    };
-    const { succeeded, header, responses } = await this.#kv.txn(enqueue, caller);
-    const inherited = responses[0]?.responseRange?.kvs[0]?.createRevision;
+    const { writtenAt, inherited } = await this.#enqueue(key, value, lease, caller);
     const candidates = new Candidates(this.#host, caller, name);
     try {
-      const turn = await candidates.waitForTurn(key, header.revision);
+      const turn = await candidates.waitForTurn(key, writtenAt);
       await this.#host.recheck(caller, 'rawd');
       const leader = { name, key, rev: turn.createRevision, lease };
       return { header: { revision: turn.revision }, leader };
     } catch (error) {
       // If this fails too, the key stays until its lease ends.
-      if (succeeded || caller.signal.aborted) {
-        const withdrawal = candidates.withdrawal(key, header.revision, inherited);
-        // The call may have failed because its role has lost its privileges.
-        abandon(this.#kv.txn(withdrawal, { roleOid: BOOTSTRAP, signal: this.#host.signal }));
-      }
+      abandon(this.#kv.txnAsNode(candidates.withdrawal(key, writtenAt, inherited)));
       throw error;
+    }
+  }
+
+  /** Creates the candidate's key, or writes it again. The new revision keeps earlier calls from withdrawing it. */
+  async #enqueue(
+    key: Uint8Array,
+    value: Uint8Array | undefined,
+    lease: bigint,
+    caller: Caller,
+  ): Promise<{ writtenAt: number; inherited: number | undefined }> {
+    for (let inherited: number | undefined; ;) {
+      const request = {
+        compare: [isCreatedAt(key, inherited ?? 0)],
+        success: [putOf(key, inherited === undefined ? (value ?? NO_BYTES) : value, lease)],
+        failure: [{ requestRange: keyRequest(key) }],
+      };
+      const { succeeded, header, responses } = await this.#kv.txn(request, caller);
+      if (succeeded) return { writtenAt: header.revision, inherited };
+      inherited = responses[0]?.responseRange?.kvs[0]?.createRevision;
+      // A call that was delayed until its client gave up must not take the entry from the client's retry.
+      caller.signal.throwIfAborted();
     }
   }
 

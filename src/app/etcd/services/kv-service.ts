@@ -61,6 +61,14 @@ export class KvService {
     );
   }
 
+  /** Runs a transaction of the node itself, without a check of privileges. */
+  txnAsNode(request: KeyTxn): Promise<TxnResponse> {
+    const { signal } = this.#host;
+    return this.#host.callAsNode(({ writes }) =>
+      run(writes.txn(request, checkTxn(request), { signal })),
+    );
+  }
+
   compact(revision: number, caller: Caller): Promise<Headed> {
     return this.#host.call(caller, 'd', async ({ writes }) => ({
       header: { revision: await run(writes.compact(revision, caller)) },

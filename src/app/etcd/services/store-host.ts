@@ -108,24 +108,19 @@ export class StoreHost {
    * Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change, and
    * after it has waited for memory.
    */
-  async call<T>(
+  call<T>(
     caller: Caller,
     privileges: string,
     work: (store: KeyStore, role: KeyRole) => MaybePromise<T>,
   ): Promise<T> {
-    for (let tries = 1; ;) {
-      try {
-        const opening = this.#open();
-        const { store, version } = isPromise(opening) ? await opening : opening;
-        return await work(store, admit(version, caller, privileges));
-      } catch (error) {
-        if (isOverloaded(error) && (await caller.memory?.wait()) === true) continue;
-        if (!(error instanceof SchemaMismatch) || tries++ === SCHEMA_TRIES_MAX)
-          throw translated(error);
-        caller.memory?.clear();
-        this.#ports.catalog.forget(error.tableId);
-      }
-    }
+    return this.#retrying(caller.memory, ({ store, version }) =>
+      work(store, admit(version, caller, privileges)),
+    );
+  }
+
+  /** Like `call`, for the node's own work. That needs no role, because any role can lose its privileges. */
+  callAsNode<T>(work: (store: KeyStore) => MaybePromise<T>): Promise<T> {
+    return this.#retrying(undefined, ({ store }) => work(store));
   }
 
   /** Returns the current store if the caller still has `privileges`. It waits only after a change of the catalog. */
@@ -134,6 +129,24 @@ export class StoreHost {
       admit(version, caller, privileges);
       return store;
     });
+  }
+
+  async #retrying<T>(
+    memory: Caller['memory'],
+    work: (opened: Opened) => MaybePromise<T>,
+  ): Promise<T> {
+    for (let tries = 1; ;) {
+      try {
+        const opening = this.#open();
+        return await work(isPromise(opening) ? await opening : opening);
+      } catch (error) {
+        if (isOverloaded(error) && (await memory?.wait()) === true) continue;
+        if (!(error instanceof SchemaMismatch) || tries++ === SCHEMA_TRIES_MAX)
+          throw translated(error);
+        memory?.clear();
+        this.#ports.catalog.forget(error.tableId);
+      }
+    }
   }
 
   #open(): MaybePromise<Opened> {
