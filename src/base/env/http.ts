@@ -70,6 +70,8 @@ export interface HttpExchange extends Pick<HttpRequest, 'method' | 'path' | 'hea
 export interface HttpConnection extends SocketHandlers {
   /** The memory of the output that the client has not read yet. */
   readonly unsentBytes: number;
+  /** The memory of the input that no handler has received yet, and of the headers that the connection keeps. */
+  readonly unparsedBytes: number;
   /** All output that has been passed to the socket so far. */
   readonly sentBytes: number;
   /** Takes no more requests, and closes the connection after the current responses. */

@@ -229,6 +229,12 @@ it('limits the memory of requests that are being handled', async () => {
   for (const finish of waiting) finish();
 });
 
+it('charges the token of a call that needs no login', async () => {
+  client.open('Auth/AuthStatus', { token: 'x'.repeat(15_000) });
+  await until('the call', () => wire.local.counters.etcdCallsOpenNow === 1);
+  expect(wire.memory.calls.bytes - wire.memory.outputBytes).toBeGreaterThan(15_000);
+});
+
 it('charges unread output, and closes a stalled connection only while memory is short', async () => {
   const opened = serveWatches();
   const stream = await openWatch();

@@ -7,6 +7,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { EtcdError } from '../../../src/app/etcd/etcd-error.ts';
 import { WireServer } from '../../support/etcd-wire.ts';
+import { until } from '../../support/process-cluster.ts';
 
 const header = { revision: 5 };
 const agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
@@ -159,4 +160,24 @@ it('answers other protocols with an error', async () => {
   expect(await text(socket)).toContain('400 Bad Request');
   const client = new pg.Client({ host: '127.0.0.1', port: wire.server.port, user: 'postgres' });
   await expect(client.connect()).rejects.toThrow('this is the etcd port');
+});
+
+it('charges the headers and the unread body of a call, and keeps few headers', async () => {
+  wire.handlers = {
+    observe: (_, { signal }) => ({
+      onRequest: () => once(signal, 'abort').then(() => undefined),
+      onEnd: () => undefined,
+    }),
+  };
+  const headers = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`h${i}`, '']));
+  // The gateway would refuse this header if it saw it.
+  const request = open('/v3/election/observe', {
+    agent: false,
+    headers: { host: 'localhost', 'content-length': 2 ** 20, ...headers, origin: 'late' },
+  });
+  request.on('error', () => undefined).write('{}');
+  await until('the call', () => wire.local.counters.etcdCallsOpenNow === 1);
+  request.write(' '.repeat(500_000));
+  await until('the charge', () => wire.memory.outputBytes > 16_000);
+  request.destroy();
 });

@@ -29,7 +29,7 @@ const RECEIVE_MAX_MS = 60_000;
 const PART_BYTES = 512;
 /** The input buffer may be twice as large as a request, and a write encodes its values again. */
 const REQUEST_FACTOR = 3;
-/** The estimated memory of a call, apart from its request and its response. */
+/** The estimated memory of a call, apart from its token, its request and its response. */
 const CALL_BYTES = 4096;
 /** A call is small if its request and its response each need at most this much memory. */
 const SMALL_BYTES = 256 * 1024;
@@ -122,11 +122,12 @@ export abstract class Call
     const { login } = this.method;
     try {
       host.calls.add(this);
+      const bytes = CALL_BYTES + this.#options.token.length;
       const isCharged = this.method.isLong
-        ? host.memory.streams.take(CALL_BYTES, true)
-        : host.memory.takeForCall(CALL_BYTES, true);
+        ? host.memory.streams.take(bytes, true)
+        : host.memory.takeForCall(bytes, true);
       if (!isCharged) throw etcdError('overloaded');
-      this.#ownBytes = CALL_BYTES;
+      this.#ownBytes = bytes;
       if (this.#options.needsLeader && !host.hasLeader()) throw etcdError('noLeader');
       if (login === 'none') {
         this.#requests = this.method.stream?.(this, this);

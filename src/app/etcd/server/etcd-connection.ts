@@ -63,7 +63,7 @@ export class EtcdConnection implements SocketHandlers {
   }
 
   get unparsedBytes(): number {
-    return this.#protocol instanceof Http2Connection ? this.#protocol.unparsedBytes : 0;
+    return this.#protocol?.unparsedBytes ?? 0;
   }
 
   /** Returns for how long the client has hardly read its output. Call it regularly. */
@@ -161,6 +161,7 @@ export class EtcdConnection implements SocketHandlers {
     const early: Buffer[] = [];
     this.#protocol = {
       unsentBytes: 0,
+      unparsedBytes: 0,
       sentBytes: 0,
       onData: (bytes) => void early.push(bytes),
       onDrain: () => undefined,

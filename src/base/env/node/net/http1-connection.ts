@@ -15,6 +15,8 @@ import type {
 import type { StreamSocket } from '../../sockets.ts';
 
 const HEADERS_BYTES_MAX = 16 * 1024;
+/** Further headers are ignored. Each takes far more memory than its text. */
+const HEADERS_MAX = 100;
 const WRITE_BYTES = 64 * 1024;
 const RESPONSE_HEADERS = {
   'content-type': 'application/json',
@@ -22,12 +24,14 @@ const RESPONSE_HEADERS = {
 };
 
 /** This server does not listen, but is handed connections. The caller's timeouts apply instead of its own. */
-const parser = lazy(() =>
-  http.createServer(
+const parser = lazy(() => {
+  const server = http.createServer(
     { maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 },
     (request, response) => (request.socket as unknown as SocketStream).onRequest(request, response),
-  ),
-);
+  );
+  server.maxHeadersCount = HEADERS_MAX;
+  return server;
+});
 
 export const serveHttp1: ServeHttp1 = (socket, host): HttpConnection => {
   const stream = new SocketStream(socket, host);
@@ -35,6 +39,9 @@ export const serveHttp1: ServeHttp1 = (socket, host): HttpConnection => {
   return {
     get unsentBytes() {
       return stream.writableLength + socket.bufferedBytes();
+    },
+    get unparsedBytes() {
+      return stream.inputBytes;
     },
     get sentBytes() {
       return stream.sentBytes;
@@ -64,6 +71,10 @@ class SocketStream extends Duplex {
     this.#host = host;
     // A 'close' event follows every error.
     this.on('error', () => undefined);
+  }
+
+  get inputBytes(): number {
+    return this.readableLength + (this.#exchange?.inputBytes ?? 0);
   }
 
   onRequest(request: http.IncomingMessage, response: http.ServerResponse): void {
@@ -140,6 +151,11 @@ class Exchange implements HttpExchange {
     request.on('data', (bytes: Buffer) => this.handler?.onData(bytes));
     request.on('end', () => this.handler?.onEnd());
     response.on('drain', () => this.handler?.onDrain());
+  }
+
+  get inputBytes(): number {
+    const { rawHeaders, readableLength } = this.#request;
+    return rawHeaders.reduce((sum, { length }) => sum + length, readableLength);
   }
 
   header(name: string): string | undefined {
