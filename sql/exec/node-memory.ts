@@ -52,6 +52,10 @@ export class NodeMemory {
     return this.#sessionBytes;
   }
 
+  get freeBytes(): number {
+    return this.bytesMax - this.#usedBytes;
+  }
+
   get #usedBytes(): number {
     return this.#heldBytes + this.#sessionBytes + this.cacheBytes + this.backupBytes;
   }

@@ -47,7 +47,8 @@ export class BatchedGets {
     use: (version: KvVersion | undefined, position: StorePosition) => T,
   ): Promise<T> {
     const { keys, result } = this.#batchFor(tables);
-    const at = keys.push(key) - 1;
+    const known = keys.indexOf(key);
+    const at = known >= 0 ? known : keys.push(key) - 1;
     return result.then((found) => use(found.versions[at], found));
   }
 

@@ -15,7 +15,6 @@ const BUFFER_BYTES = 16 * 2 ** 20;
 const BUFFER_FRACTION = 1 / 16;
 /** The estimated memory of the feed of a watch that is behind the buffer. */
 const PRIVATE_FEED_BYTES = 4 * 2 ** 20;
-const PRIVATE_FEEDS_FRACTION = 1 / 8;
 /** The memory of a change and its events, apart from the keys and values. */
 const CHANGE_BYTES = 512;
 
@@ -85,11 +84,12 @@ export function keyFeedOf(ports: StorePorts, tables: KeyTables): SharedFeed<KeyC
     let position = after;
     // Watches that exist must go on, so a feed opens even if its memory cannot be charged. Their number is limited.
     const bytes = span === undefined ? 2 * bufferBytes : PRIVATE_FEED_BYTES;
-    const chargedBytes = memory.streams.take(bytes, true) ? bytes : 0;
+    const pool = span === undefined ? memory.streams : memory.privateFeeds;
+    const chargedBytes = pool.take(bytes, true) ? bytes : 0;
     return {
       close() {
         feed.close();
-        memory.streams.giveBack(chargedBytes);
+        pool.giveBack(chargedBytes);
       },
       async next() {
         // A progress request waits until the feed has reached the revision of the store.
@@ -107,6 +107,6 @@ export function keyFeedOf(ports: StorePorts, tables: KeyTables): SharedFeed<KeyC
     now: () => kv.now(),
     sizeOf: ({ bytes }) => bytes,
     bufferBytes,
-    privateFeedsMax: Math.ceil((memory.budgetBytes * PRIVATE_FEEDS_FRACTION) / PRIVATE_FEED_BYTES),
+    privateFeedsMax: Math.max(1, Math.floor(memory.privateFeeds.bytesMax / PRIVATE_FEED_BYTES)),
   });
 }

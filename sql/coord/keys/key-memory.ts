@@ -14,6 +14,7 @@ const CONNECTIONS_FRACTION = 1 / 4;
 const STREAMS_FRACTION = 3 / 8;
 const READS_FRACTION = 1 / 8;
 const BACKLOGS_FRACTION = 1 / 8;
+const PRIVATE_FEEDS_FRACTION = 1 / 8;
 /** What the largest response leaves for its own request and its reads. */
 const HEADROOM_FRACTION = 1 / 32;
 const KEY_READ_BYTES_MIN = 256 * 1024;
@@ -82,15 +83,19 @@ export class KeyMemory {
   /** The most that large calls can have together. */
   readonly largeBytesMax: number;
   readonly connections: MemoryPool;
-  /** Open streams, lock waits and watches, and the feeds that serve them. */
+  /** Open streams, lock waits and watches, and the shared feed. */
   readonly streams: MemoryPool;
   /** Requests, responses that are being built, and output that clients have not read. */
   readonly calls: MemoryPool;
   /** Events that wait for a slow client. */
   readonly backlogs: MemoryPool;
+  /** The feeds of watches that are behind the shared one. */
+  readonly privateFeeds: MemoryPool;
   /** Measures the output again. Until then, output that has left the node is still charged. */
   measureOutput: () => void = () => undefined;
   readonly #reads: MemoryPool;
+  readonly #node: NodeMemory;
+  readonly #total = { bytes: 0 };
   readonly #ports: TimePorts;
   /** The deadline of each waiter, in order of arrival. */
   readonly #waiters = new Map<MemoryWaiter, number>();
@@ -102,14 +107,16 @@ export class KeyMemory {
   #chargedOutputBytes = 0;
 
   constructor(node: NodeMemory, ports: TimePorts) {
-    const total = { bytes: 0 };
+    const total = this.#total;
     this.budgetBytes = node.bytesMax;
     this.largeBytesMax = node.bytesMax * LARGE_FRACTION;
     this.connections = new MemoryPool(node, total, CONNECTIONS_FRACTION, true);
     this.streams = new MemoryPool(node, total, STREAMS_FRACTION, true);
     this.calls = new MemoryPool(node, total, TOTAL_FRACTION);
     this.backlogs = new MemoryPool(node, total, BACKLOGS_FRACTION);
+    this.privateFeeds = new MemoryPool(node, total, PRIVATE_FEEDS_FRACTION);
     this.#reads = new MemoryPool(node, total, READS_FRACTION);
+    this.#node = node;
     this.#ports = ports;
   }
 
@@ -117,10 +124,19 @@ export class KeyMemory {
     return this.#reads.bytesMax;
   }
 
-  /** The most that one response can get while the connections and streams stay open. */
+  /** The most that one response can get while the connections, streams, SQL sessions and caches stay as they are. */
   get responseBytesMax(): number {
+    const { bytesMax, sessionBytes, cacheBytes } = this.#node;
     const lastingBytes = this.connections.bytes + this.streams.bytes;
-    return Math.floor(this.largeBytesMax - lastingBytes - this.budgetBytes * HEADROOM_FRACTION);
+    const bytes = Math.min(this.largeBytesMax - lastingBytes, bytesMax - sessionBytes - cacheBytes);
+    return Math.floor(bytes - bytesMax * HEADROOM_FRACTION);
+  }
+
+  /** The most that one response can get by waiting for the other calls to finish. */
+  get attainableBytes(): number {
+    const freeBytes = Math.min(this.largeBytesMax - this.#total.bytes, this.#node.freeBytes);
+    const bytes = freeBytes + this.calls.bytes + this.#reads.bytes;
+    return Math.floor(bytes - this.budgetBytes * HEADROOM_FRACTION);
   }
 
   /** The memory for the read of one key, whose size is unknown in advance. */

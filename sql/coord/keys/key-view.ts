@@ -86,7 +86,10 @@ export class KeyView<Txn extends KvTxn = KvTxn> {
   *decode(rows: readonly KvRow[]): Steps<KeyValue[]> {
     if (rows.length === 0) return [];
     const keys = rows.map(({ key }) => key);
+    const { readCount } = this.txn;
     const versions = yield* wait(this.txn.getVersions(keys, this.#fence(this.tables.keys.fence)));
+    // The span of the scan covers these keys. In the read set, they would take memory that is not charged.
+    this.txn.forgetReads({ readCount });
     return keys.map((key, i) => this.tables.decode(key, must(versions[i])));
   }
 

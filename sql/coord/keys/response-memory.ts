@@ -9,14 +9,17 @@ import type { KeyValue } from './key-requests.ts';
 const RESPONSE_BYTES_MAX = 128 * 2 ** 20;
 /** What a key counts in addition to its bytes. */
 const KEY_VALUE_BYTES = 256;
-/** The decoded response and its encoding exist together, and Base64 makes the encoding a third larger. */
-const RESPONSE_FACTOR = 7 / 3;
+/**
+ * The decoded response and its encoding exist together. Base64 needs a third more, but only for the one response that
+ * is being encoded. Afterward the decoded form is garbage.
+ */
+const RESPONSE_FACTOR = 2;
 /** After a refusal, the owner waits for this many times the memory that it needed so far. */
 const RETRY_FACTOR = 3;
 
 /** Returns the memory that is needed to build and encode a response of this size. */
 export function memoryToSend(bytes: number): number {
-  return Math.ceil(bytes * RESPONSE_FACTOR);
+  return bytes * RESPONSE_FACTOR;
 }
 
 export class ResponseMemory {
@@ -80,7 +83,7 @@ export class ResponseMemory {
     return new Promise((resolve) => {
       const poll = (isLate: boolean): boolean => {
         const refused = this.#refusedBytes;
-        const ample = Math.max(refused, Math.min(RETRY_FACTOR * refused, node.responseBytesMax));
+        const ample = Math.max(refused, Math.min(RETRY_FACTOR * refused, node.attainableBytes));
         if (!this.#isClosed && !this.#charge(ample) && !isLate) return false;
         resolve(!this.#isClosed && this.#chargedBytes >= refused);
         return true;

@@ -2,7 +2,8 @@
  * One watch. It takes changes from its subscription only as fast as the client reads, and sends whole revisions in
  * order. The header of a response never passes what the watch has delivered, so a client can always resume after it.
  *
- * A watcher that lacks the memory for its changes drops them, and later subscribes again at its position.
+ * A watcher that lacks the memory for its changes drops them, and later subscribes again at its position. While it
+ * waits for its client or for another watcher, it holds only backlog memory, so that the other watcher can proceed.
  */
 import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
 import { sizeOfChanges, type KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
@@ -70,7 +71,7 @@ export class Watcher {
   /** The revisions that are being sent, and the index of the next change. */
   #batch: ChangeBatch<KeyChange> | undefined;
   #at = 0;
-  /** What is charged for `#batch`, once it has had to wait for the client. */
+  /** What is charged for `#batch` and `#unfinished`, once they have had to wait for the stream. */
   #backlogBytes = 0;
   /** The memory of an unfinished revision, and of the next response. */
   readonly #memory: ResponseMemory;
@@ -133,11 +134,9 @@ export class Watcher {
     while (!this.#isClosed) {
       const change = this.#batch?.changes[this.#at];
       if (this.#batch === undefined) {
-        const full = this.#output.blocker(TS_ZERO);
-        if (full !== undefined) {
-          this.#memory.clear(this.#memory.usedBytes);
-          return full;
-        }
+        const full = this.#blocker(TS_ZERO);
+        if (full !== undefined) return this.#waitWithBacklog(full);
+        if (!this.#reserveUnfinished()) return this.#waitForMemory();
         try {
           this.#batch = this.#pollRevisions();
         } catch (error) {
@@ -149,24 +148,35 @@ export class Watcher {
       } else if (change === undefined) {
         this.#advance(this.#batch.resolved);
         this.#dropBatch();
-        const [unfinished] = this.#unfinished;
-        if (unfinished === undefined) {
-          if (this.#memory.usedBytes > 0) this.#memory.clear();
-        } else if (!this.#reserve(this.#unfinishedBytes, unfinished.ts)) {
-          return this.#waitForMemory();
-        }
       } else {
         const { changes } = this.#batch;
         this.#advance((change.ts - 1) as Timestamp);
-        const waiting = this.#output.blocker(change.ts) ?? this.#output.recheck(this.store);
-        if (isPromise(waiting)) {
-          this.#keepBacklog(changes);
-          return waiting;
-        }
+        const blocker = this.#blocker(change.ts);
+        if (blocker !== undefined) return this.#waitWithBacklog(blocker);
+        const check = this.#output.recheck(this.store);
+        if (isPromise(check)) return this.#hasLargeRevision ? check : this.#waitWithBacklog(check);
         if (!this.#sendNext(changes)) return this.#waitForMemory();
       }
     }
     return undefined;
+  }
+
+  /** Whether memory is reserved for a revision that arrives in several batches. */
+  get #hasLargeRevision(): boolean {
+    return this.#memory.usedBytes > 0;
+  }
+
+  /** A large revision does not wait for a slow client. As output, it takes no more memory than it has reserved. */
+  #blocker(ts: Timestamp): Promise<void> | undefined {
+    const output = this.#output;
+    return this.#hasLargeRevision && ts <= output.limit ? undefined : output.blocker(ts);
+  }
+
+  #reserveUnfinished(): boolean {
+    const [first] = this.#unfinished;
+    if (first === undefined) return true;
+    this.#dropBatch();
+    return this.#reserve(this.#unfinishedBytes, first.ts);
   }
 
   /** Reserves the memory to send `bytes` up to the revision `ts`. Returns false if there is none now. */
@@ -182,13 +192,13 @@ export class Watcher {
     return this.#memory.wait();
   }
 
-  #keepBacklog(changes: readonly KeyChange[]): void {
-    this.#memory.clear(this.#memory.usedBytes);
-    // A large revision is charged already.
-    if (this.#isClosed || this.#backlogBytes > 0 || this.#memory.usedBytes > 0) return;
-    const bytes = sizeOfChanges(changes);
-    if (this.#output.memory.backlogs.take(bytes, false)) this.#backlogBytes = bytes;
+  #waitWithBacklog(until: Promise<void>): Promise<void> {
+    this.#memory.clear();
+    if (this.#isClosed || this.#backlogBytes > 0) return until;
+    const bytes = sizeOfChanges(this.#batch?.changes ?? []) + this.#unfinishedBytes;
+    if (bytes === 0 || this.#output.memory.backlogs.take(bytes, false)) this.#backlogBytes = bytes;
     else this.#resubscribe(this.position);
+    return until;
   }
 
   #dropBatch(): void {
@@ -215,16 +225,17 @@ export class Watcher {
   #pollRevisions(): ChangeBatch<KeyChange> | undefined {
     const batch = this.#subscription.poll(this.#run);
     if (batch === undefined) return undefined;
-    const changes = this.#wholeRevisions(batch);
     const { filters } = this.request;
-    if (filters.length === 0) return { changes, resolved: batch.resolved };
-    const isSent = ({ isDelete }: KeyChange): boolean =>
-      !filters.includes(isDelete ? 'NODELETE' : 'NOPUT');
-    return { changes: changes.filter(isSent), resolved: batch.resolved };
+    const { changes, resolved } = batch;
+    const wanted =
+      filters.length === 0
+        ? changes
+        : changes.filter(({ isDelete }) => !filters.includes(isDelete ? 'NODELETE' : 'NOPUT'));
+    return { changes: this.#wholeRevisions(wanted, resolved), resolved };
   }
 
   /** Keeps the beginning of a revision that continues in the next batch, and returns the whole ones. */
-  #wholeRevisions({ changes, resolved }: ChangeBatch<KeyChange>): readonly KeyChange[] {
+  #wholeRevisions(changes: readonly KeyChange[], resolved: Timestamp): readonly KeyChange[] {
     const end = changes.findLastIndex(({ ts }) => ts <= resolved) + 1;
     if (end === changes.length && this.#unfinished.length === 0) return changes;
     let whole: readonly KeyChange[] = changes.slice(0, end);
