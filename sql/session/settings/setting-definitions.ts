@@ -11,10 +11,10 @@ import { SETTING_DESCRIPTIONS } from './setting-descriptions.ts';
 import type { SettingDefinition } from './setting-kinds.ts';
 import {
   enumerated,
+  exactSize,
   fixed,
   integer,
   invalidValue,
-  measured,
   milliseconds,
   readOnly,
   text,
@@ -89,8 +89,8 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('tcp_user_timeout'),
   milliseconds('client_connection_check_interval'),
   bool('transaction_replay', 'on'),
-  measured('txn_max_bytes', '4GB', 'kB', 0, 2 ** 43),
-  measured('work_mem', '64MB', 'kB', 64),
+  exactSize('txn_max_bytes', '4GB'),
+  exactSize('work_mem', '64MB', 64),
   integer('max_parallel_workers_per_gather', '2', 0, 1024),
   enumerated('force_parallel_mode', 'off', ['off', 'on', 'regress']),
   {

@@ -160,28 +160,37 @@ export function measured(
     name,
     defaultValue,
     parse: (value) => {
-      const count = inRange(
-        name,
-        countOf(name, value, unit, Math.max(max, INT_MAX)),
-        min,
-        max,
-        unit,
-      );
-      if (count <= 0) return String(count);
-      const [shown, factor] = must(units.factors.find(([, each]) => (count * base) % each === 0));
-      return `${(count * base) / factor}${shown}`;
+      const count = inRange(name, countOf(name, value, unit), min, max, unit);
+      return count <= 0 ? String(count) : show(count * base, units);
     },
   };
 }
 
+/** Defines a size that Quorate itself uses. Unlike PostgreSQL's sizes, it keeps single bytes and has no maximum. */
+export function exactSize(name: string, defaultValue: string, minKb = 0): SettingDefinition {
+  const kind = measured(name, defaultValue, 'kB', minKb);
+  const parse: SettingDefinition['parse'] = (value, ...rest) => {
+    const bytes = Math.round(sizeBytes(value));
+    const isValid = bytes > 0 && bytes >= minKb * 1024 && Number.isFinite(bytes);
+    return isValid ? show(bytes, MEMORY) : kind.parse(value, ...rest);
+  };
+  return { ...kind, parse };
+}
+
+/** Shows a whole number of milliseconds or bytes in the largest unit that divides it. */
+function show(amount: number, { factors }: Units): string {
+  const [unit, factor] = must(factors.find(([, each]) => amount % each === 0));
+  return `${amount / factor}${unit}`;
+}
+
 /** Converts a value such as `1min` to the nearest whole number of `unit`. A tie goes to the even number. */
-export function countOf(name: string, value: string, unit: BaseUnit, limit = INT_MAX): number {
+export function countOf(name: string, value: string, unit: BaseUnit): number {
   const [units, base] = BASE_UNITS[unit];
   const amount = quantity(value, units, base);
   if (amount === undefined)
     throw invalidValue(name, value, STARTS_WITH_NUMBER.test(value) ? units.hint : undefined);
   const count = roundHalfEven(amount / base);
-  if (Math.abs(count) > limit) throw invalidValue(name, value, 'Value exceeds integer range.');
+  if (Math.abs(count) > INT_MAX) throw invalidValue(name, value, 'Value exceeds integer range.');
   return count;
 }
 
