@@ -283,7 +283,7 @@ tests:
       - series: quorate_peer_round_trip_seconds{job="q",instance="a",node="2"}
         values: 0.2+0x40
       - series: quorate_peer_clock_ahead_seconds{job="q",instance="a",node="2"}
-        values: 0.2+0x40
+        values: 0.3+0x40
     promql_expr_test:
       - expr: count by (condition, severity, instance, node, location) (ALERTS{alertstate="firing"})
         eval_time: 20m
