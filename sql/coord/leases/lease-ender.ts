@@ -8,7 +8,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { cancellationOf, untilAborted } from '../../../src/base/cancellation.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { isAbort, KvError } from '../../../src/base/kv/kv-errors.ts';
+import { isAbort, KvError, LeaderChange } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
@@ -115,11 +115,11 @@ export class LeaseEnder {
   #delete(targets: readonly LeaseTarget[], limits: Limits): Promise<number> {
     const { database, env } = this.#ports;
     const { signal, attemptMs } = limits;
-    const lateMs = env.clock.monotonicMs() + attemptMs;
-    let conflicts = 0;
+    let [conflicts, conflictsMs] = [0, 0];
     return retrying(database, signal, async (tables) => {
       if (!hasUserCascades(tables))
         return commitOnce(database, signal, (txn) => endNatively(txn, tables, targets, 'delete'));
+      const startMs = env.clock.monotonicMs();
       try {
         return await this.#deleteByCascade(tables, targets, limits, false).catch(
           (error: unknown) => {
@@ -129,9 +129,11 @@ export class LeaseEnder {
           },
         );
       } catch (error) {
-        // A trigger that reads a busy table can make every attempt abort.
-        const conflictsMax = env.clock.monotonicMs() < lateMs ? CONFLICTS.many : CONFLICTS.few;
-        throw isAbort(error) && ++conflicts >= conflictsMax ? new CascadeFailure(error) : error;
+        // A trigger that reads a busy table can make every attempt abort. Failovers are not its fault.
+        if (!isAbort(error) || error instanceof LeaderChange) throw error;
+        conflictsMs += env.clock.monotonicMs() - startMs;
+        const conflictsMax = conflictsMs < attemptMs ? CONFLICTS.many : CONFLICTS.few;
+        throw ++conflicts >= conflictsMax ? new CascadeFailure(error) : error;
       }
     });
   }
