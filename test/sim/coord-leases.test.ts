@@ -1,8 +1,10 @@
 /** Checks when leases expire, and that nothing a client or a fault does makes them end early or late. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { ClusterTxn } from '../../cluster/gateway/cluster-txn.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId, type RangeId } from '../../src/base/ids.ts';
+import { LeaderChange } from '../../src/base/kv/kv-errors.ts';
 import { CoordSetting, SUPERUSER } from './coord-setting.ts';
 
 const MEMBERS = `CREATE TABLE members (n int PRIMARY KEY, lease bigint REFERENCES coord.leases ON DELETE CASCADE);`;
@@ -163,6 +165,24 @@ describe('the expiry of leases', () => {
     await world.run(22_000);
     expect(await client.ask(LEASES)).toBe('0');
     expect(await client.ask('SELECT who FROM log ORDER BY 1')).toBe('ann ann ann ann go');
+  });
+
+  it('does not blame a slow trigger for aborts from leader changes', async () => {
+    const coord = await CoordSetting.start(`${MEMBERS}
+      CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(4); RETURN NULL; END $$;
+      CREATE TRIGGER t AFTER DELETE ON members FOR EACH ROW EXECUTE FUNCTION f()`);
+    const client = await coord.connect(1);
+    const tableId = Number(await client.ask(`${join(1)}; SELECT 'members'::regclass::oid`));
+    const commit = must(Object.getOwnPropertyDescriptor(ClusterTxn.prototype, 'commit'));
+    let abortsLeft = 4;
+    vi.spyOn(ClusterTxn.prototype, 'commit').mockImplementation(function (this: ClusterTxn) {
+      if (abortsLeft === 0 || !this.reads.tables.includes(tableId))
+        return (commit.value as ClusterTxn['commit']).call(this);
+      abortsLeft--;
+      throw new LeaderChange('a row lock was lost');
+    });
+    await coord.setting.world.run(BOUND_MS + 22_000);
+    expect([abortsLeft, coord.warnings, await client.ask(LEASES)]).toEqual([0, [], '0']);
   });
 
   it.each(['expiry', 'revocation'])(
