@@ -70,7 +70,9 @@ const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>
   simulator: (seed) => runSimulator({ seed }),
   services(seed) {
     const drawn = drawWorkloads(seededRandom(seed + 1), seed, SERVICE_WORKLOADS);
-    return runSimulator({ seed, workloads: drawn, hasBackups: true, hasFeeds: true });
+    // With this many workloads, busier clients would make one seed take minutes.
+    const thinkMs = seed % 2 === 0 ? 500 : 1500;
+    return runSimulator({ seed, workloads: drawn, thinkMs, hasBackups: true, hasFeeds: true });
   },
 };
 
