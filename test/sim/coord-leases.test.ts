@@ -4,6 +4,7 @@ import { ClusterTxn } from '../../cluster/gateway/cluster-txn.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeId, type RangeId } from '../../src/base/ids.ts';
+import { tableIdOf } from '../../src/base/kv/keyspace.ts';
 import { LeaderChange } from '../../src/base/kv/kv-errors.ts';
 import { CoordSetting, SUPERUSER } from './coord-setting.ts';
 
@@ -167,19 +168,22 @@ describe('the expiry of leases', () => {
     expect(await client.ask('SELECT who FROM log ORDER BY 1')).toBe('ann ann ann ann go');
   });
 
-  it('does not blame a slow trigger for aborts from leader changes', async () => {
+  it.each(['leader changes', 'renewals'])('does not blame a slow trigger for %s', async (cause) => {
     const coord = await CoordSetting.start(`${MEMBERS}
       CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(4); RETURN NULL; END $$;
       CREATE TRIGGER t AFTER DELETE ON members FOR EACH ROW EXECUTE FUNCTION f()`);
     const client = await coord.connect(1);
     const tableId = Number(await client.ask(`${join(1)}; SELECT 'members'::regclass::oid`));
+    const renewalsId = Number(await client.ask(`SELECT 'coord.lease_renewals'::regclass::oid`));
     const commit = must(Object.getOwnPropertyDescriptor(ClusterTxn.prototype, 'commit'));
     let abortsLeft = 4;
     vi.spyOn(ClusterTxn.prototype, 'commit').mockImplementation(function (this: ClusterTxn) {
       if (abortsLeft === 0 || !this.reads.tables.includes(tableId))
         return (commit.value as ClusterTxn['commit']).call(this);
       abortsLeft--;
-      throw new LeaderChange('a row lock was lost');
+      if (cause === 'leader changes') throw new LeaderChange('a row lock was lost');
+      const renewal = this.reads.spans().find(({ start }) => tableIdOf(start) === renewalsId);
+      throw this.reads.conflictAt(must(renewal).start);
     });
     await coord.setting.world.run(BOUND_MS + 22_000);
     expect([abortsLeft, coord.warnings, await client.ask(LEASES)]).toEqual([0, [], '0']);

@@ -8,7 +8,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { cancellationOf, untilAborted } from '../../../src/base/cancellation.ts';
 import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { isAbort, KvError, LeaderChange } from '../../../src/base/kv/kv-errors.ts';
+import { isAbort, KvError, LeaderChange, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
 import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
 import { wait, type Steps } from '../../../src/base/steps.ts';
 import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
@@ -129,8 +129,8 @@ export class LeaseEnder {
           },
         );
       } catch (error) {
-        // A trigger that reads a busy table can make every attempt abort. Failovers are not its fault.
-        if (!isAbort(error) || error instanceof LeaderChange) throw error;
+        // A trigger that reads a busy table can make every attempt abort.
+        if (!isAbort(error) || isUnrelatedToCascade(error, tables, targets)) throw error;
         conflictsMs += env.clock.monotonicMs() - startMs;
         const conflictsMax = conflictsMs < attemptMs ? CONFLICTS.many : CONFLICTS.few;
         throw ++conflicts >= conflictsMax ? new CascadeFailure(error) : error;
@@ -182,6 +182,18 @@ export class LeaseEnder {
     const what = `lease ${must(targets[0]).id}${others}`;
     warn(`could not delete the ephemeral rows of ${what}, and will try again`, cause);
   }
+}
+
+/** Whether an abort came from a failover, or from a renewal or revocation of one of the leases themselves. */
+function isUnrelatedToCascade(
+  error: unknown,
+  { leases, renewals }: LeaseTables,
+  targets: readonly LeaseTarget[],
+): boolean {
+  if (!(error instanceof ReadConflict)) return error instanceof LeaderChange;
+  return targets.some(({ id }) =>
+    [leases, renewals].some((table) => table.primaryKey([id]) === error.key),
+  );
 }
 
 /** Does the part of a lease's end that its foreign keys do not: hands over its locks, and deletes its renewal. */
