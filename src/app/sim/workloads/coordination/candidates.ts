@@ -17,6 +17,8 @@ const TTL_SECONDS = 2;
 
 export class Candidates {
   readonly #setting: EtcdSetting;
+  /** The number of Lock calls with each lease. Such a call rewrites an existing entry, and keeps its value. */
+  readonly #lockCalls = new Map<bigint, number>();
 
   constructor(setting: EtcdSetting) {
     this.#setting = setting;
@@ -110,6 +112,7 @@ export class Candidates {
     const { run, nodes, keys } = this.#setting;
     const request = { name: NAME, lease: lease.id, value: Buffer.from(`c${run.newId()}`) };
     const isLock = run.happens(0.4);
+    if (isLock) this.#lockCalls.set(lease.id, (this.#lockCalls.get(lease.id) ?? 0) + 1);
     const start = keys.begin();
     let winner: LeaderKey | undefined;
     await nodes.connect(nodes.anyNode(), async (connection) => {
@@ -141,7 +144,7 @@ export class Candidates {
       (api, call) => api.proclaim({ leader, value }, call),
       refusals,
     );
-    keys.unanswered(value, outcome);
+    keys.unanswered(value, outcome, () => this.#lockCalls.get(leader.lease) ?? 0);
     if (outcome.kind !== 'ok') return;
     keys.wrote(txnOf(putOf(leader.key, value, leader.lease)), outcome.value.header.revision, start);
     this.#requireLeader(outcome.value, { key: leader.key, createRevision: leader.rev });

@@ -77,13 +77,21 @@ export class KeyChecker {
     });
   }
 
-  /** Requires that a call without a response has put its unique value at most once, and not at all if it failed. */
-  unanswered(value: Uint8Array, outcome: ClientOutcome<unknown>): void {
+  /**
+   * Requires that a call without a response has put its unique value at most once, and not at all if it failed.
+   * `rewritesMax` tells at the end how many other calls may have written the key again with the value that it had.
+   */
+  unanswered(
+    value: Uint8Array,
+    outcome: ClientOutcome<unknown>,
+    rewritesMax = (): number => 0,
+  ): void {
     const text = textOf(value);
     this.#run.defer(() => {
       const puts = this.model.events.filter(({ kv }) => kv.value === text);
       const { size } = new Set(puts.map(({ kv }) => kv.modRevision));
-      requireCommits(size, outcome, `the put of ${text}`);
+      const count = size === 0 ? 0 : Math.max(1, size - rewritesMax());
+      requireCommits(count, outcome, `the put of ${text}`);
     });
   }
 }
