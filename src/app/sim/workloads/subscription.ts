@@ -24,9 +24,14 @@ const WRONG_BALANCES = `SELECT id, balance, total
   FROM balances, LATERAL (SELECT coalesce(sum(amount), 0) AS total FROM ledger WHERE account = id) AS rows
   WHERE balance <> total`;
 
+function connectionTo(machines: readonly Machine[]): string {
+  return `host=${machines.map(({ id }) => `sim${id}`).join()} dbname=quorate connect_timeout=2`;
+}
+
 export function subscription(): Workload {
   let isEnabled = false;
   let isCopied = false;
+  let publishers: readonly Machine[] = [];
   return {
     name: 'subscription',
     clients: 2,
@@ -43,11 +48,11 @@ export function subscription(): Workload {
         INSERT INTO balances SELECT account, sum(amount) FROM ledger GROUP BY account;
         CREATE PUBLICATION books FOR TABLE balances, ledger`);
       await client.query(`CREATE DATABASE ${SUBSCRIBER}`);
-      const hosts = cluster.machines.map(({ id }) => `sim${id}`).join();
+      publishers = [...cluster.machines];
       await atSubscriber(client, context, async (subscriber) => {
         await subscriber.query(`${SCHEMA}; INSERT INTO ledger VALUES (${OWN_ACCOUNT}, 0)`);
         // A client enables it later, so that the initial copy runs under faults.
-        await subscriber.query(`CREATE SUBSCRIPTION books CONNECTION 'host=${hosts} dbname=quorate connect_timeout=2'
+        await subscriber.query(`CREATE SUBSCRIPTION books CONNECTION '${connectionTo(publishers)}'
           PUBLICATION books WITH (enabled = false)`);
       });
     },
@@ -88,6 +93,11 @@ export function subscription(): Workload {
       const expected = await contents(client);
       const lsn = must((await client.query('SELECT pg_current_wal_lsn()'))[0]?.[0] ?? undefined);
       await atSubscriber(client, context, async (subscriber) => {
+        // Membership changes can replace every node that the subscription knows.
+        if (publishers.every(({ node }) => node?.isReady !== true)) {
+          const connection = connectionTo(context.cluster.alive());
+          await subscriber.query(`ALTER SUBSCRIPTION books CONNECTION '${connection}'`);
+        }
         await subscriber.query('ALTER SUBSCRIPTION books ENABLE');
         for (let tries = 0; !(await hasReached(subscriber, context, lsn)); tries++) {
           if (tries < CATCH_UP_TRIES) await context.pause(400);
