@@ -7,8 +7,8 @@ const only = (name, from, to) => ({
   to: { pathNot: to },
 });
 
-/** The basic types and helpers in `src/base`, without the ports and the key-value interface. */
-const BASICS = 'src/base/(?!env/|kv/)';
+/** The basic types and helpers in `base`, without the ports and the key-value interface. */
+const BASICS = 'base/(?!env/|kv/)';
 
 /** The layers of `sql`, from the bottom up. A layer imports nothing from those above it, not even types. */
 const SQL_LAYERS = [
@@ -61,14 +61,20 @@ module.exports = {
     {
       name: 'rules-are-broken-by-the-simulator-only',
       severity: 'error',
-      from: { pathNot: '^src/(base/sim-hooks/mutant\\.ts|app/sim/mutants\\.ts)' },
-      to: { path: '^src/base/sim-hooks/mutant-state' },
+      from: { pathNot: '^(base/sim-hooks/mutant|src/app/sim/mutants)\\.ts' },
+      to: { path: '^base/sim-hooks/mutant-state' },
     },
     {
       name: 'probes-are-read-by-the-simulator-only',
       severity: 'error',
-      from: { pathNot: '^src/(base/sim-hooks/probe\\.ts|app/sim/probes\\.ts)' },
-      to: { path: '^src/base/sim-hooks/probe-state' },
+      from: { pathNot: '^(base/sim-hooks/probe|src/app/sim/probes)\\.ts' },
+      to: { path: '^base/sim-hooks/probe-state' },
+    },
+    {
+      name: 'src-is-the-top-layer',
+      severity: 'error',
+      from: { path: '^(base|sql|storage|cluster)/' },
+      to: { path: '^src/' },
     },
     {
       name: 'entry-points-are-on-top',
@@ -84,15 +90,15 @@ module.exports = {
     },
     only('base', `^${BASICS}`, `^${BASICS}`),
     only('coord-client', '^src/coord/', '^src/coord/'),
-    only('ports', '^src/base/env/[^/]+$', `^(${BASICS}|src/base/env/)`),
-    only('kv', '^src/base/kv/', `^(${BASICS}|src/base/kv/)`),
+    only('ports', '^base/env/[^/]+$', `^(${BASICS}|base/env/)`),
+    only('kv', '^base/kv/', `^(${BASICS}|base/kv/)`),
     only(
       'env-node',
-      '^src/base/env/node/',
-      `^(${BASICS}|src/base/env/|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)`,
+      '^base/env/node/',
+      `^(${BASICS}|base/env/|node_modules/(pino|@types)|node:|[a-z0-9_/]+$)`,
     ),
-    only('raft', '^cluster/raft/', `^(${BASICS}|src/base/env/env\\.ts|cluster/raft/)`),
-    only('cluster', '^cluster/', '^(src/base/|storage/|cluster/|node_modules/(msgpackr|@types))'),
+    only('raft', '^cluster/raft/', `^(${BASICS}|base/env/env\\.ts|cluster/raft/)`),
+    only('cluster', '^cluster/', '^(base/|storage/|cluster/|node_modules/(msgpackr|@types))'),
     {
       name: 'leaders-and-replicas-know-no-gateway',
       severity: 'error',
@@ -108,17 +114,17 @@ module.exports = {
     only(
       'storage',
       '^storage/(?!backup/)',
-      `^(${BASICS}|src/base/env/|storage/|node_modules/(classic-level|@types)|zlib$)`,
+      `^(${BASICS}|base/env/|storage/|node_modules/(classic-level|@types)|zlib$)`,
     ),
     only(
       'backup-format',
       '^storage/backup/',
-      `^(${BASICS}|src/base/(env/object-store|kv/(backups|keyspace))\\.ts|storage/backup/|node_modules/@types|crypto$)`,
+      `^(${BASICS}|base/(env/object-store|kv/(backups|keyspace))\\.ts|storage/backup/|node_modules/@types|crypto$)`,
     ),
     only(
       'backup-jobs',
       '^src/app/backup/',
-      '^(src/(base/(?!env/node/)|app/backup/)|storage/backup/|sql/catalog/store/catalog-keys\\.ts|node_modules/@types|events$)',
+      '^(base/(?!env/node/)|src/app/backup/|storage/backup/|sql/catalog/store/catalog-keys\\.ts|node_modules/@types|events$)',
     ),
     {
       name: 'one-home-of-classic-level',
@@ -129,7 +135,7 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      `^(${BASICS}|src/base/kv/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
+      `^(${BASICS}|base/kv/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
     ),
     ...sqlLayers,
     {
@@ -153,7 +159,7 @@ module.exports = {
     only(
       'pgwire',
       '^src/app/pgwire/',
-      `^(${BASICS}|src/base/env/|src/app/pgwire/|sql/(session|types|errors|replication)/)`,
+      `^(${BASICS}|base/env/|src/app/pgwire/|sql/(session|types|errors|replication)/)`,
     ),
     {
       name: 'simulation-is-imported-by-its-commands-only',
@@ -166,18 +172,14 @@ module.exports = {
     only(
       'sim',
       '^src/app/sim/',
-      '^(src/(base/(?!env/node/)|app/(backup/|check/|client/publisher/|etcd/(services/|etcd-)|node/|sim/|console/[^/]+$))|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
+      '^(base/(?!env/node/)|src/app/(backup/|check/|client/publisher/|etcd/(services/|etcd-)|node/|sim/|console/[^/]+$)|cluster/|storage/|sql/|[a-z_/]+$|node_modules/@types)',
     ),
     only(
       'import',
       '^src/app/import/',
-      '^(src/(base|app/(client|import))/|sql/parser/print/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
+      '^(base/|src/app/(client|import)/|sql/parser/print/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
     ),
-    only(
-      'page',
-      '^src/app/console/page/',
-      '^(src/(app/console|base)/|node_modules/(preact|uplot))',
-    ),
+    only('page', '^src/app/console/page/', '^(base/|src/app/console/|node_modules/(preact|uplot))'),
     {
       name: 'the-page-runs-in-browsers-only',
       severity: 'error',
@@ -196,7 +198,7 @@ module.exports = {
     only(
       'client',
       '^src/app/client/',
-      '^(src/(base|app/client)/|node_modules/pg-protocol|[a-z_/]+$)',
+      '^(base/|src/app/client/|node_modules/pg-protocol|[a-z_/]+$)',
     ),
   ],
   options: {

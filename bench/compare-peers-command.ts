@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import process from 'node:process';
-import { QuorateError } from '../src/base/errors.ts';
+import { QuorateError } from '../base/errors.ts';
 import { ANALYTICS_GROUPS } from './targets/analytics-targets.ts';
 import { APPLICATION_GROUPS } from './targets/application-targets.ts';
 import type { BenchmarkTargetResult, Group } from './targets/benchmark-target.ts';
@@ -28,7 +28,7 @@ import { describeBuild, describeMachine } from './driver/machine.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
-import { didYouMean } from '../src/base/similar-words.ts';
+import { didYouMean } from '../base/similar-words.ts';
 
 /** Groups that do not use etcd or PostgreSQL need no port for it. */
 type PeerPort = 'etcd-port' | 'postgres-port';

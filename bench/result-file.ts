@@ -1,6 +1,6 @@
 /** Reads and writes benchmark result files. A failure throws a `QuorateError` that names the file. */
 import fs from 'node:fs';
-import { QuorateError } from '../src/base/errors.ts';
+import { QuorateError } from '../base/errors.ts';
 import type { RunResult } from './driver/result.ts';
 import { RESULT_FORMAT } from './driver/result.ts';
 

@@ -3,7 +3,7 @@
  * with the nodes' resource usage, and can write them as JSON. The exit code is 1 if a data check fails.
  */
 import process from 'node:process';
-import { QuorateError } from '../src/base/errors.ts';
+import { QuorateError } from '../base/errors.ts';
 import type { ClusterOptions } from './driver/cluster.ts';
 import { startCluster } from './driver/cluster.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
@@ -19,7 +19,7 @@ import type { Definition } from './workloads/definition.ts';
 import { parseValues } from './workloads/definition.ts';
 import type { RunFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError, parseFlags, unknownOption } from '../src/bin/cli/flag-parser.ts';
-import { didYouMean } from '../src/base/similar-words.ts';
+import { didYouMean } from '../base/similar-words.ts';
 import { runningCluster } from './driver/running-cluster.ts';
 
 const COMMAND = 'quorate bench run';

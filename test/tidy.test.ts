@@ -7,7 +7,7 @@ import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 
 const root = path.resolve(import.meta.dirname, '..');
-const SOURCE_DIRS = ['src', 'sql', 'storage', 'cluster', 'bench'];
+const SOURCE_DIRS = ['base', 'src', 'sql', 'storage', 'cluster', 'bench'];
 
 function filesUnder(dir: string, ending: RegExp): string[] {
   const full = path.join(root, dir);

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { LocalCluster, QuorateTarget } from '../driver/cluster.ts';
 import { clusterIn } from '../driver/cluster.ts';
 import { loadPgbench } from '../peers/pgbench.ts';

@@ -1,5 +1,5 @@
 /** Helpers for starting and observing backup jobs. */
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import { waitFor } from '../driver/wait.ts';

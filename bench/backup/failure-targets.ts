@@ -3,7 +3,7 @@
  * leader, and how much committed work is lost with the whole cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';

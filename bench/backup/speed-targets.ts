@@ -3,7 +3,7 @@
  * throughput a continuous backup costs. The first two run before any load, so both systems hold the same rows.
  */
 import path from 'node:path';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { withSession } from '../driver/measure.ts';
 import { connectSession } from '../driver/session.ts';

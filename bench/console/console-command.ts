@@ -7,7 +7,7 @@
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { queryStatus } from '../../src/app/admin/query-node.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';

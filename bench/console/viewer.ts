@@ -3,7 +3,7 @@
  * connections.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { InSession, ReportRequest, SessionAnswer } from '../../src/app/console/api.ts';
 
 export const VIEWS = ['live', 'health', 'data', 'statements', 'activity', 'backups'] as const;

@@ -1,5 +1,5 @@
 /** The measured operations through etcd's API. The same code runs against etcd and against Quorate's etcd port. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { EtcdClient } from '../peers/etcd-client.ts';
 import type { WatchStream } from '../peers/etcd-watch.ts';
 import type {

@@ -1,5 +1,5 @@
 /** Measures puts and linearizable gets. Each client has its own keys, so it knows the exact value of each one. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Sample } from '../targets/benchmark-target.ts';
 import { MEMBERS, VALUE_BYTES } from './coordinator.ts';
 import type { EtcdCoordinator } from './etcd-coordinator.ts';

@@ -1,7 +1,7 @@
 /** Starts the compared systems, and runs one measurement on one of them. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../../src/base/assert.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { must } from '../../base/assert.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { CoordBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';

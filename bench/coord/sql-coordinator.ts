@@ -1,5 +1,5 @@
 /** The measured operations through Quorate's `coord` extension. Keys are rows of ordinary tables. */
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { DriverSession, Target } from '../driver/target.ts';
 import type { Field, Session, Statement } from '../workload.ts';
 import type { Contender, Coordinator, Lease, OnFailure, Watcher, Write } from './coordinator.ts';

@@ -1,6 +1,6 @@
 /** Samples the resident memory of a cluster's nodes, and writes the large transactions that put it to the test. */
 import { randomBytes } from 'node:crypto';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Session } from '../workload.ts';
 import type { QuorateTarget } from './cluster.ts';
 import { anonymousBytesOf } from './observe.ts';

@@ -6,7 +6,7 @@ import {
 } from '../../src/app/client/connection-parameters.ts';
 import { VARIABLES, parseConnectionString } from '../../src/app/client/connection-string.ts';
 import { listedNodes, membersIn } from '../../src/app/host/directory/host-nodes.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { ClusterFlags } from '../../src/bin/cli/cluster-flags.ts';
 import { Connector } from '../../src/bin/commands/connect/connector.ts';
 import type { ClusterNode } from './cluster.ts';

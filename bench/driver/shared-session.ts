@@ -5,7 +5,7 @@
  * This works only for workloads whose operations are single calls, because an open transaction would be shared by all
  * clients of the connection.
  */
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Field, Result, Statement } from '../workload.ts';
 import type { DriverSession } from './target.ts';
 

@@ -1,6 +1,6 @@
 /** Polls for a condition that a benchmark waits for. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 
 export const POLL_MS = 25;
 const WAIT_MAX_MS = 1_800_000;

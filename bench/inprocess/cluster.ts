@@ -3,21 +3,21 @@
  * thread, so a single profile covers all of it and other load on the machine has little effect. The results show where
  * CPU time goes. They are not throughput measurements.
  */
-import { Counters } from '../../src/base/counters.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Disk, DiskFile } from '../../src/base/env/disk.ts';
-import type { Logger, Network, NetworkHandlers } from '../../src/base/env/env.ts';
+import { Counters } from '../../base/counters.ts';
+import { nodeId } from '../../base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Disk, DiskFile } from '../../base/env/disk.ts';
+import type { Logger, Network, NetworkHandlers } from '../../base/env/env.ts';
 import type {
   ListenAddress,
   Listener,
   SocketHandlers,
   Sockets,
   StreamSocket,
-} from '../../src/base/env/sockets.ts';
-import { nodeClock } from '../../src/base/env/node/node-clock.ts';
-import { nodeRandom } from '../../src/base/env/node/node-random.ts';
-import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
+} from '../../base/env/sockets.ts';
+import { nodeClock } from '../../base/env/node/node-clock.ts';
+import { nodeRandom } from '../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../base/env/node/node-scheduler.ts';
 import type { NodeConfig } from '../../src/app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
 import { QuorateNode } from '../../src/app/node/quorate-node.ts';

@@ -4,7 +4,7 @@
  * on a busy node.
  */
 import { bench, describe } from 'vitest';
-import { runToCompletion } from '../../src/base/work.ts';
+import { runToCompletion } from '../../base/work.ts';
 import { parseExpression, parseStatements } from '../../sql/parser/parse.ts';
 import { liftLiterals } from '../../sql/parser/literals.ts';
 import { FOLD_CONTEXT } from '../../sql/compile/fold-context.ts';

@@ -2,7 +2,7 @@
  * A minimal scheduler for a standalone store. Deferred work runs in the next event-loop iteration, and timers never
  * fire.
  */
-import type { Scheduler } from '../../src/base/env/env.ts';
+import type { Scheduler } from '../../base/env/env.ts';
 
 export const immediateScheduler: Scheduler = {
   after: () => ({ cancel: () => undefined }),

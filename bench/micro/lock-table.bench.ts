@@ -4,10 +4,10 @@
  */
 import { bench, describe } from 'vitest';
 import { LockTable } from '../../cluster/leader/locks/lock-table.ts';
-import type { TxnId } from '../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { TxnId } from '../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountNumbers, accountRow, cycle } from './accounts.ts';
 

@@ -8,10 +8,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { makeAttemptId, nodeId, rangeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, pointSpan } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, pointSpan } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { encodeChunk } from '../../storage/codec/write-chunk.ts';
 import { LevelEngine } from '../../storage/engine/level-engine.ts';
 import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';

@@ -4,11 +4,11 @@
  */
 import { bench, describe } from 'vitest';
 import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
-import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { TxnId } from '../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
-import { pointSpan } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { TxnId } from '../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../base/ids.ts';
+import { pointSpan } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import { ACCOUNTS_TABLE, accountRow } from './accounts.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';

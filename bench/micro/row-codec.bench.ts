@@ -3,7 +3,7 @@
  * every call site is monomorphic, unlike on a server with many tables.
  */
 import { bench, describe } from 'vitest';
-import type { Key } from '../../src/base/span.ts';
+import type { Key } from '../../base/span.ts';
 import { codecOf } from '../../sql/exec/tables/table-codec.ts';
 import type { KeyColumn } from '../../sql/rowcodec/row-key.ts';
 import { compileKeyDecoder, compileKeyEncoder } from '../../sql/rowcodec/row-key.ts';

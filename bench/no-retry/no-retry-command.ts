@@ -5,7 +5,7 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { NoRetryFlags } from '../../src/bin/cli/bench-commands.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';
@@ -18,7 +18,7 @@ import { PATTERNS } from './all-patterns.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { runningCluster } from '../driver/running-cluster.ts';
-import { didYouMean } from '../../src/base/similar-words.ts';
+import { didYouMean } from '../../base/similar-words.ts';
 
 const COLD_OPERATIONS = 800;
 const CLIENTS_MAX = 250;

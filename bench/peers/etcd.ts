@@ -4,7 +4,7 @@
  * that no request is forwarded.
  */
 import path from 'node:path';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { DriverSession, Target } from '../driver/target.ts';
 import type { Result } from '../workload.ts';
 import { EtcdClient } from './etcd-client.ts';

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { AwsClient } from 'aws4fetch';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { Server, findProgram, temporaryDirectory } from './programs.ts';
 
 const BUCKET = 'backups';

@@ -6,7 +6,7 @@
  * 5).
  */
 import process from 'node:process';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Endpoint } from '../driver/target.ts';
 import { findProgram, runProgram } from './programs.ts';
 

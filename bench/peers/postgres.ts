@@ -10,7 +10,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { connectSession } from '../driver/session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from '../driver/target.ts';
 import { treeCpuSeconds, treeRssBytes } from './processes.ts';

@@ -6,7 +6,7 @@
  * retrying. Any other error ends the run.
  */
 import process from 'node:process';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Endpoint } from '../driver/target.ts';
 import type { ToolOutcome } from './pgbench.ts';
 import { shares, sumOutcomes } from './pgbench.ts';

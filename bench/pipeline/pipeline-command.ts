@@ -7,7 +7,7 @@
  */
 import path from 'node:path';
 import process from 'node:process';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import { describeBuild, describeMachine } from '../driver/machine.ts';
 import { measure } from '../driver/measure.ts';

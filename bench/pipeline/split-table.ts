@@ -4,7 +4,7 @@
  * table's keys must be integers starting at 0.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Client, Random, Session, Workload } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 

@@ -3,7 +3,7 @@
  * and becomes one section of the report. A cell is an ordinary measurement that is identified by its parameters, so a
  * cell that several sweeps share is measured only once.
  */
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Settings } from '../driver/result.ts';
 
 /** One combination of settings. The string values are node flags: `off`, `on` or a number. */

@@ -1,6 +1,6 @@
 /** A database of Quorate or PostgreSQL that publishes or subscribes in a benchmark. */
-import { must } from '../../src/base/assert.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { must } from '../../base/assert.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { connectSession } from '../driver/session.ts';
 import type { DriverSession, Endpoint, Target } from '../driver/target.ts';
 import { waitFor } from '../driver/wait.ts';

@@ -5,7 +5,7 @@
 import type net from 'node:net';
 import { serialize } from 'pg-protocol';
 import { logIn } from '../../src/app/client/login.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Endpoint } from '../driver/target.ts';
 import { PUBLICATION } from './database.ts';
 

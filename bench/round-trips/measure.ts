@@ -3,7 +3,7 @@
  * have the same latency and disk and CPU take no time. A statement's latency therefore gives the number of sequential
  * messages.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';

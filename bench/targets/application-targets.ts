@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Endpoint } from '../driver/target.ts';
 import type { PgbenchOutcome } from '../peers/pgbench.ts';

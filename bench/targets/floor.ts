@@ -11,7 +11,7 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 
 const FILE_BYTES = 4 << 20;
 const WRITE_BYTES = 512;

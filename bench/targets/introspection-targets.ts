@@ -3,7 +3,7 @@
  * psql's `\d` on one table, the queries that an ORM uses to read all tables, and migrations that change the schema
  * and inspect it by turns.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Target } from '../driver/target.ts';
 import { runPsql, whyNoPsql } from '../peers/psql.ts';
 import type { Cell, Group } from './benchmark-target.ts';

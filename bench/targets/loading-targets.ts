@@ -2,7 +2,7 @@
  * Measures bulk loading on Quorate and on PostgreSQL with two standbys: COPY of a million rows, CREATE INDEX on them,
  * and `pgbench -i`. Each task runs once per repetition and is undone outside the timed section.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Target } from '../driver/target.ts';
 import { loadPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import type { Session } from '../workload.ts';

@@ -3,8 +3,8 @@
  * once, so the sides alternate and background noise affects both. A cell that fails is not retried. Its targets are
  * reported as not measured, and the other cells continue.
  */
-import { must } from '../../src/base/assert.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { must } from '../../base/assert.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { spreadOf } from '../statistics.ts';
 import type {
   BenchmarkTarget,

@@ -1,5 +1,5 @@
 /** The command-line definition of a workload: its name, its parameters with their bounds, and its factory. */
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Units } from '../driver/result.ts';
 import type { Measure } from '../driver/target.ts';
 import type { Workload } from '../workload.ts';

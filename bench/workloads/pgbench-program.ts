@@ -11,7 +11,7 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import readline from 'node:readline';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { LatencyHistogram } from '../driver/histogram.ts';
 import { withSession } from '../driver/measure.ts';
 import { cpuSecondsOf, usageBetween } from '../driver/observe.ts';

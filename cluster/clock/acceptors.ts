@@ -2,7 +2,7 @@
  * The acceptors are the nodes whose clocks form the quorum clock. The set changes through a joint configuration, as
  * Raft's voters do (CLOCK-3).
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 
 export interface Acceptors {
   /** Incremented with every change of the acceptor set. */

@@ -4,10 +4,10 @@
  * the durable log. After a restart the clock starts from that ceiling, so it never falls below a published timestamp.
  * Ceilings are written in advance, so an acknowledgement rarely waits for the disk.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { addMs, maxTimestamp } from '../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { addMs, maxTimestamp } from '../../base/timestamp.ts';
 
 /**
  * A ceiling is written `AHEAD_MS` above the timestamp that needs it. The next ceiling is written when less than

@@ -7,8 +7,8 @@
  * Readings are stored as offsets from the local monotonic clock, so they stay usable while no messages arrive. The
  * guard affects only latency and liveness. Safety does not depend on it.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Clock } from '../../base/env/env.ts';
 import type { Hlc } from './hlc.ts';
 
 /**

@@ -6,12 +6,12 @@
  * The wall clock raises the HLC only up to a cap, which clock-guard.ts derives from the median of the acceptors' wall
  * clocks (CLOCK-4). clock-ceiling.ts keeps the clock from going back across a restart (CLOCK-1).
  */
-import { assert } from '../../src/base/assert.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX, timestampOfUnixMs, unixMsOf } from '../../src/base/timestamp.ts';
-import type { Clock } from '../../src/base/env/env.ts';
+import { assert } from '../../base/assert.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX, timestampOfUnixMs, unixMsOf } from '../../base/timestamp.ts';
+import type { Clock } from '../../base/env/env.ts';
 
 /** Nodes estimate the cap separately, so another node's timestamps may exceed it a little. */
 const SET_BACK_MS = 1000;

@@ -23,16 +23,16 @@
  * - CLOCK-5: a node that holds the lease of every range can gather without a round. The leader of a range has assigned
  *   or been forwarded to every timestamp committed in that range, and this node leads them all.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import type { Env, Timer } from '../../src/base/env/env.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { assert } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import type { Env, Timer } from '../../base/env/env.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Acceptors } from './acceptors.ts';
 import { allAcceptors, isQuorum } from './acceptors.ts';
 import type { ClockCeiling } from './clock-ceiling.ts';

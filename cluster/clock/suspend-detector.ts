@@ -4,7 +4,7 @@
  * Every tick therefore samples the difference between the two clocks, and a lease is invalid if the difference has
  * changed since the lease began.
  */
-import type { Clock } from '../../src/base/env/env.ts';
+import type { Clock } from '../../base/env/env.ts';
 
 const SAMPLES_MAX = 64;
 

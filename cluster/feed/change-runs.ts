@@ -6,14 +6,14 @@
  * sorted by timestamp and first key yield their changes in order of timestamp and key. If the feed orders changes by
  * rank, the same holds within each rank.
  */
-import { must } from '../../src/base/assert.ts';
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import { asBuffer, ByteReader, copyBytes } from '../../src/base/bytes.ts';
-import type { SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import { RANK, type FeedChange } from '../../src/base/kv/kv-feed.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { asBuffer, ByteReader, copyBytes } from '../../base/bytes.ts';
+import type { SpoolFormat } from '../../base/collections/sorted-spool.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { RANK, type FeedChange } from '../../base/kv/kv-feed.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
 import {
   keyOfChange,

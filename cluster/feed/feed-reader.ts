@@ -6,27 +6,27 @@
  * The reader does no routing. It asks a node for the spans that the node last answered for, and all nodes for the rest.
  * At most one pull to each node is outstanding.
  */
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import { Cancellation } from '../../src/base/cancellation.ts';
-import { SortedSpool } from '../../src/base/collections/sorted-spool.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { FeedStatus } from '../../src/base/kv/feed-status.ts';
-import type { FeedBatch, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
-import { LongWork } from '../../src/base/long-work.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { run } from '../../src/base/steps.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { Cancellation } from '../../base/cancellation.ts';
+import { SortedSpool } from '../../base/collections/sorted-spool.ts';
+import type { Env } from '../../base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { FeedStatus } from '../../base/kv/feed-status.ts';
+import type { FeedBatch, FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import { LongWork } from '../../base/long-work.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { run } from '../../base/steps.ts';
 import {
   maxTimestamp,
   minTimestamp,
   TICKS_PER_MS,
   TS_ZERO,
   type Timestamp,
-} from '../../src/base/timestamp.ts';
+} from '../../base/timestamp.ts';
 import { yieldToEventLoop } from '../../storage/mvcc/maintenance/batch-writer.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
 import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';

@@ -4,17 +4,17 @@
  *
  * A pull of a prompt feed is held until there is something to report. It may also ask to close a timestamp.
  */
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import { ByteWriter } from '../../src/base/bytes.ts';
-import type { Cancellation } from '../../src/base/cancellation.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import { attemptNode, type NodeId, type RangeId } from '../../src/base/ids.ts';
-import { isFenceKey, isTablePrefix, TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import { Slots } from '../../src/base/slots.ts';
-import { intersectSpans, spanContains, type Span } from '../../src/base/span.ts';
-import { maxTimestamp, TS_MAX, type Timestamp } from '../../src/base/timestamp.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { ByteWriter } from '../../base/bytes.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import type { Env } from '../../base/env/env.ts';
+import { attemptNode, type NodeId, type RangeId } from '../../base/ids.ts';
+import { isFenceKey, isTablePrefix, TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import { Slots } from '../../base/slots.ts';
+import { intersectSpans, spanContains, type Span } from '../../base/span.ts';
+import { maxTimestamp, TS_MAX, type Timestamp } from '../../base/timestamp.ts';
 import { DamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { LeaderState } from '../leader/leader-state.ts';

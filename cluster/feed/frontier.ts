@@ -2,11 +2,11 @@
  * How far a feed has read each of its keys. FEED-4: the frontier is kept by span and never by range, so a split, a merge
  * or a new leader cannot make it lose track of a key. Whatever lies at or below its lowest timestamp is complete.
  */
-import { must } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { minTimestamp, TS_MAX, type Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { minTimestamp, TS_MAX, type Timestamp } from '../../base/timestamp.ts';
 import type { FeedSection } from '../protocol/bodies/feeds.ts';
 
 export interface Piece extends Span {

@@ -1,7 +1,7 @@
 /** Determines how far a leader can vouch for the changes of a span. */
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Span } from '../../src/base/span.ts';
-import { maxTimestamp, type Timestamp } from '../../src/base/timestamp.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Span } from '../../base/span.ts';
+import { maxTimestamp, type Timestamp } from '../../base/timestamp.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 

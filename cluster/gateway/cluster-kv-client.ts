@@ -3,16 +3,16 @@
  * transactions, serves latest reads and forwards administrative calls. A latest read is one request to one leader
  * (TXN-3). If that is not enough, the read is repeated in a snapshot transaction.
  */
-import { cancellationOf } from '../../src/base/cancellation.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, intersectSpans, spanContains } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, addMs } from '../../src/base/timestamp.ts';
-import type { ClusterAdmin } from '../../src/base/kv/cluster-admin.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, intersectSpans, spanContains } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, addMs } from '../../base/timestamp.ts';
+import type { ClusterAdmin } from '../../base/kv/cluster-admin.ts';
 import type {
   BeginOptions,
   KvClient,
@@ -28,32 +28,32 @@ import type {
   SchemaListener,
   SessionTxn,
   TableFence,
-} from '../../src/base/kv/kv-client.ts';
+} from '../../base/kv/kv-client.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
   KvAdvisoryLock,
-} from '../../src/base/kv/kv-advisory-lock.ts';
-import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
-import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
-import type { SpaceAdmin } from '../../src/base/kv/space-admin.ts';
+} from '../../base/kv/kv-advisory-lock.ts';
+import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
+import type { LockQueue } from '../../base/kv/lock-queue.ts';
+import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
 import type { SendResult } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
-import type { FeedStatus } from '../../src/base/kv/feed-status.ts';
-import type { FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
+import type { FeedStatus } from '../../base/kv/feed-status.ts';
+import type { FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
 import { FeedReader } from '../feed/feed-reader.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
 import { runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
-import type { FilterBudget, FilterDecoder, RowMatcher } from '../../src/base/kv/read-filter.ts';
-import type { KvPeers } from '../../src/base/kv/peer-question.ts';
-import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
+import type { FilterBudget, FilterDecoder, RowMatcher } from '../../base/kv/read-filter.ts';
+import type { KvPeers } from '../../base/kv/peer-question.ts';
+import { ProtectionRows } from '../../base/kv/protection-rows.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;

@@ -8,17 +8,17 @@
  * Calls must not overlap, except that `rollback` may be called at any time. A call that resumes after the transaction
  * has ended throws `cancelled`.
  */
-import type { Cancellation } from '../../src/base/cancellation.ts';
-import { cancellationOf } from '../../src/base/cancellation.ts';
-import type { TxnId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { eachMaybe, isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MIN, spanContains, spanHasAll } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { eachMaybe, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MIN, spanContains, spanHasAll } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
 import type {
   BeginOptions,
   SkipLockedOptions,
@@ -38,18 +38,13 @@ import type {
   SetAside,
   TableFence,
   TxnStatement,
-} from '../../src/base/kv/kv-client.ts';
-import { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import {
-  KvError,
-  SchemaMismatch,
-  isStaleSnapshot,
-  ReadConflict,
-} from '../../src/base/kv/kv-errors.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
-import type { ReadAdvisor } from '../../src/base/kv/read-advisor.ts';
-import type { ReadFilter } from '../../src/base/kv/read-filter.ts';
+} from '../../base/kv/kv-client.ts';
+import { CandidateReads } from '../../base/kv/candidate-reads.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { KvError, SchemaMismatch, isStaleSnapshot, ReadConflict } from '../../base/kv/kv-errors.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import type { ReadAdvisor } from '../../base/kv/read-advisor.ts';
+import type { ReadFilter } from '../../base/kv/read-filter.ts';
 import type { RangeReply } from '../protocol/requests.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { SendOptions } from './routing/range-router.ts';
@@ -80,7 +75,7 @@ import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
 import { WriteBuffer } from './writes/write-buffer.ts';
-import { meterOf } from '../../src/base/kv/meter.ts';
+import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
 import type { LockingTxn } from './locks/txn-locks.ts';

@@ -16,9 +16,9 @@
  * A gate per table would not work, because a transaction's first statement does not show where it will conflict. Taking
  * shared locks on a retried transaction's reads would let an idle client block rows that it has only read.
  */
-import type { Cancellation } from '../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Env, Timer } from '../../src/base/env/env.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Env, Timer } from '../../base/env/env.ts';
 
 const WINDOW = 16;
 const ABORTS_HIGH = 6;

@@ -1,7 +1,7 @@
 /** Carries the questions of the SQL layer between nodes. They all travel as one message, and differ in their `kind`. */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { KvPeers, PeerQuestion } from '../../src/base/kv/peer-question.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { KvPeers, PeerQuestion } from '../../base/kv/peer-question.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import { msgpack } from '../transport/body-codec.ts';
 import type { Transport } from '../transport/transport.ts';

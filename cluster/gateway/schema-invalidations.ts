@@ -6,9 +6,9 @@
  * node detects the change later. Some changes involve no existing fence, such as a newly created name. To cover these,
  * a node invalidates its whole catalog cache when a peer reconnects.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { SchemaListener, TableFence } from '../../src/base/kv/kv-client.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { SchemaListener, TableFence } from '../../base/kv/kv-client.ts';
 import type { Transport } from '../transport/transport.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 

@@ -2,10 +2,10 @@
  * Reports how a transaction has used each table: read, locked rows, written, or schema changed. This is computed on
  * demand, so that transactions need no extra bookkeeping.
  */
-import type { Key } from '../../src/base/span.ts';
-import { spanContains } from '../../src/base/span.ts';
-import { tableSpan } from '../../src/base/kv/keyspace.ts';
-import type { TableUse } from '../../src/base/kv/lock-queue.ts';
+import type { Key } from '../../base/span.ts';
+import { spanContains } from '../../base/span.ts';
+import { tableSpan } from '../../base/kv/keyspace.ts';
+import type { TableUse } from '../../base/kv/lock-queue.ts';
 import type { ReadSet } from './reads/read-set.ts';
 import type { TxnFences } from './txn-fences.ts';
 import type { WriteBuffer } from './writes/write-buffer.ts';

@@ -3,7 +3,7 @@
  * with which its writes were planned. The commit verifies the planned versions. Both kinds carry a write sequence
  * number, so that ROLLBACK TO can drop them.
  */
-import type { NewFence, TableFence } from '../../src/base/kv/kv-client.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
 
 interface Numbered extends TableFence {
   readonly seq: number;

@@ -1,10 +1,10 @@
 /** The node-wide services that all transactions of a gateway share. */
-import type { AttemptId, NodeId, RangeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { addMs } from '../../src/base/timestamp.ts';
-import { attemptTime, makeAttemptId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import type { NodeInfo } from '../../src/base/kv/kv-client.ts';
+import type { AttemptId, NodeId, RangeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { addMs } from '../../base/timestamp.ts';
+import { attemptTime, makeAttemptId } from '../../base/ids.ts';
+import type { Env } from '../../base/env/env.ts';
+import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';

@@ -9,10 +9,10 @@
  *   After proposing it, the leader serves nothing more in its term.
  * - TXN-6: both entries carry the row locks that pass to another leader.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../src/base/maybe-promise.ts';
-import { spanContains } from '../../src/base/span.ts';
-import { TABLES_SPAN, isFenceKey } from '../../src/base/kv/keyspace.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
+import { spanContains } from '../../base/span.ts';
+import { TABLES_SPAN, isFenceKey } from '../../base/kv/keyspace.ts';
 import type { RangeReply, SplitRequest, TransferRequest } from '../protocol/requests.ts';
 import { fenceBefore } from '../replica/apply.ts';
 import { isMerging } from '../replica/merge-marks.ts';

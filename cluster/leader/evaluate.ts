@@ -7,10 +7,10 @@
  * Requests about a commit attempt (prepare, vote, resolve, forget) skip the generation check here and look for the
  * attempt first (TXN-11). So a split cannot turn a known outcome into an unknown one.
  */
-import { unreachable } from '../../src/base/assert.ts';
-import type { Cancellation } from '../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { unreachable } from '../../base/assert.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
 import { recordReads } from './commit/backdated-commit.ts';

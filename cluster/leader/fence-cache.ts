@@ -3,13 +3,13 @@
  * MVCC key whose value is a table's schema version. The cache holds the newest version of each fence, which saves a
  * store lookup per request. A request at an older timestamp reads the store.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { abandon, thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { isExistenceCheck, keyAfter, pointSpan } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { NewFence, TableFence } from '../../src/base/kv/kv-client.ts';
-import { fenceKey, isFenceKey, tableIdOf } from '../../src/base/kv/keyspace.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { abandon, thenMaybe } from '../../base/maybe-promise.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { isExistenceCheck, keyAfter, pointSpan } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import { fenceKey, isFenceKey, tableIdOf } from '../../base/kv/keyspace.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Command } from '../replica/command.ts';
 import type { RangeState } from '../replica/range-state.ts';

@@ -10,11 +10,11 @@
  * - RANGE-1: once a leadership transfer is proposed, `isTransferring` is true and nothing more is served or proposed.
  * - Proposals are applied in the order in which they were made. If the term ends first, their outcome is unknown.
  */
-import { ChurnMap } from '../../src/base/collections/churn-map.ts';
-import { assert, must } from '../../src/base/assert.ts';
-import type { AttemptId, TxnId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { ChurnMap } from '../../base/collections/churn-map.ts';
+import { assert, must } from '../../base/assert.ts';
+import type { AttemptId, TxnId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';

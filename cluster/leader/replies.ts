@@ -1,7 +1,7 @@
 /** Replies and helpers that all request evaluators share. */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../src/base/span.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key } from '../../base/span.ts';
 import type { RangeReply, RefusedReply } from '../protocol/requests.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -10,8 +10,8 @@
  * The number only rises, so nodes need no agreement on it. Each takes the highest value that it has computed, stored,
  * heard from a peer or found in the membership record. Nodes may therefore see a rise at different times.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { OLDEST_PEER_VERSION, RELEASE_VERSION, SINCE } from '../../src/base/version.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION, SINCE } from '../../base/version.ts';
 import type { AnnouncedVersions, MemberAnnouncement } from '../protocol/bodies/members.ts';
 import type { MembershipManager } from './membership-manager.ts';
 import { clusterVersionIn } from './membership-record.ts';

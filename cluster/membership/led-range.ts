@@ -2,7 +2,7 @@
  * A handle on a range that this node leads, valid for one term. Replica moves and merges use it to propose their
  * entries and to wait between steps.
  */
-import type { Env } from '../../src/base/env/env.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isNewer, isSettled } from '../protocol/range-descriptor.ts';

@@ -2,8 +2,8 @@
  * Periodic membership maintenance on each node. It propagates the membership record, finishes interrupted moves and
  * merges, and discards stale replicas. On the leader of the system range, it also updates the clock acceptors.
  */
-import { KEY_MIN } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import { KEY_MIN } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { Store } from '../store/store.ts';
 import type { RangeChanges } from './range-changes.ts';
 import type { MembershipAdmin } from './membership-admin.ts';

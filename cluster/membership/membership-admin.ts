@@ -2,11 +2,11 @@
  * Changes the membership record. Each change is a transaction on the record's row, so concurrent changes are
  * serialized. The methods throw `MembershipError` if a change is rejected, and `KvError` if the transaction fails.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { must } from '../../src/base/assert.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { MembershipError } from '../../src/base/kv/membership-error.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { MembershipError } from '../../base/kv/membership-error.ts';
 import { acceptorsOf, isQuorum } from '../clock/acceptors.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
@@ -28,7 +28,7 @@ import {
   isBootstrapVersion,
 } from './membership-record.ts';
 import type { ClusterVersion } from './cluster-version.ts';
-import { SINCE } from '../../src/base/version.ts';
+import { SINCE } from '../../base/version.ts';
 
 export interface MembershipAdminPorts {
   readonly kv: Pick<KvClient, 'begin'>;

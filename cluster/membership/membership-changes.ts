@@ -2,10 +2,10 @@
  * Pure state transitions of the membership record. Each function returns the next record, returns its argument if there
  * is nothing to change, or throws `MembershipError`.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { MembershipError } from '../../src/base/kv/membership-error.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { nodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { MembershipError } from '../../base/kv/membership-error.ts';
 import { allAcceptors } from '../clock/acceptors.ts';
 import type { NodeAddress, MembershipRecord, MemberNode } from './membership-record.ts';
 import { isRemoved, nodeIn } from './membership-record.ts';

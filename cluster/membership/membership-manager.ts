@@ -3,8 +3,8 @@
  * system range, or a peer. A new record takes effect immediately and is saved to disk in the background. It is also
  * sent to every peer that has not confirmed it. The bootstrap record (version 0) is never sent.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { MembershipRecord } from './membership-record.ts';
 import { decodeMembership } from './membership-record.ts';

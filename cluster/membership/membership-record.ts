@@ -4,13 +4,13 @@
  * clock acceptors before it can read any range. The row does not exist until the first change. Until then, the record
  * is derived from the bootstrap configuration.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import { SYSTEM_SPAN } from '../../src/base/kv/keyspace.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { nodeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import { SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
 import type { Acceptors } from '../clock/acceptors.ts';
 import { acceptorsOf, firstAcceptors } from '../clock/acceptors.ts';
-import { OLDEST_PEER_VERSION, SINCE } from '../../src/base/version.ts';
+import { OLDEST_PEER_VERSION, SINCE } from '../../base/version.ts';
 
 export interface NodeAddress {
   readonly host: string;

@@ -2,9 +2,9 @@
  * Lets any node request a replica move or a range merge, which the range's leader carries out. Leaders also
  * automatically finish changes that a failed node or an earlier leader left incomplete.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { MembershipError } from '../../src/base/kv/membership-error.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { MembershipError } from '../../base/kv/membership-error.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isSettled } from '../protocol/range-descriptor.ts';
 import type { Store } from '../store/store.ts';
@@ -16,7 +16,7 @@ import { endMerge, mergeRanges, thawRange } from './range-merge.ts';
 import type { MovePorts } from './range-move.ts';
 import { moveRange, settleReplicas } from './range-move.ts';
 import type { MembershipAdmin } from './membership-admin.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { ChangeRequest } from '../protocol/bodies/placement.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 

@@ -3,7 +3,7 @@
  * a key. So there is no central directory that could become outdated. A reply is only a hint about the present, but the
  * state that it reports was committed.
  */
-import type { Key, Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../base/span.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isNewer } from '../protocol/range-descriptor.ts';
 import type { Store } from '../store/store.ts';

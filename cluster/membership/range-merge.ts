@@ -15,9 +15,9 @@
  * change has locked its table in only one of the two ranges. A replica that reaches `merge` without the rows of the
  * right range stops there, and is sent a Raft snapshot.
  */
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import {
   canMergeFenceLocks,
   locksForMerge,

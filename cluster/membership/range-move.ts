@@ -7,9 +7,9 @@
  * current leader cleans up: it removes the learners or completes the joint change. A leader that is not one of the new
  * voters first transfers its leadership and row locks to one of them.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
 import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import type { LedRange } from './led-range.ts';
 

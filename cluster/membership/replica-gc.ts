@@ -6,7 +6,7 @@
  * Frozen replicas ask too. A restart undoes a merge that is not in a checkpoint yet, so a range that was merged away
  * can have a majority and a leader again.
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import { replicaNodesOf, isNewer } from '../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';

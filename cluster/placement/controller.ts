@@ -4,9 +4,9 @@
  * step names the range descriptor that it was planned for, so an outdated step, such as one from a previous controller,
  * is rejected.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { NodeKnowledge } from './node-knowledge.ts';
 import type { NodeView, RangeView, Step } from './planner/cluster-view.ts';

@@ -2,7 +2,7 @@
  * Samples the keys that requests to a range access. Sampling starts with almost every request, and its rate halves each
  * time the sample fills up. A request that is not sampled costs only an increment and a comparison.
  */
-import type { Key, Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../base/span.ts';
 
 /** The lowest and the highest key of a request. */
 export interface KeyBounds {

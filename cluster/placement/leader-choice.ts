@@ -9,8 +9,8 @@
  * A leader in the right location stays unless another node would save its clients clearly more than a leadership
  * transfer costs them. When all nodes are close together no node does, so leaders stay spread out.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { isAt } from '../../src/base/kv/leader-preference.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { isAt } from '../../base/kv/leader-preference.ts';
 
 export interface Voter {
   readonly nodeId: NodeId;

@@ -7,11 +7,11 @@
  * node that is shutting down would get back the ranges it just gave away, and a flapping node would interrupt its
  * ranges with every failure. Leadership follows client traffic at most once a minute, and only after a lasting shift.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { TABLES_SPAN, tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { TABLES_SPAN, tableSpan } from '../../base/kv/keyspace.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { Distances } from '../transport/distances.ts';

@@ -4,8 +4,8 @@
  * accessed keys. This code runs for every request, so it only counts and never reads the clock. The consumers of the
  * counts measure time.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Span } from '../../src/base/span.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Span } from '../../base/span.ts';
 import type { RangeRequest, Write } from '../protocol/requests.ts';
 import { KeySamples } from './key-samples.ts';
 import type { Traffic } from './split-choice.ts';

@@ -5,12 +5,12 @@
  *
  * An idle range costs only a few comparisons per period.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import { spanCovers, type Key, type Span } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import { spanCovers, type Key, type Span } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import { newRangeId, clearAutoSplitMarker } from '../gateway/routing/range-ids.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RaftGroup } from '../store/raft-group.ts';

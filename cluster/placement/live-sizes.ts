@@ -6,14 +6,14 @@
  * deadline, and starts no measurement after it. Repeated measurements draw on a budget that refills slowly, and beyond
  * it the outdated numbers are returned as estimates. The oldest are renewed first.
  */
-import type { Env, Timer } from '../../src/base/env/env.ts';
-import type { LiveSize } from '../../src/base/span-measure.ts';
-import { LongWork } from '../../src/base/long-work.ts';
-import type { Span } from '../../src/base/span.ts';
-import { intersectSpans, keyAfter, spanCovers, spansOverlap } from '../../src/base/span.ts';
-import { run } from '../../src/base/steps.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
+import type { Env, Timer } from '../../base/env/env.ts';
+import type { LiveSize } from '../../base/span-measure.ts';
+import { LongWork } from '../../base/long-work.ts';
+import type { Span } from '../../base/span.ts';
+import { intersectSpans, keyAfter, spanCovers, spansOverlap } from '../../base/span.ts';
+import { run } from '../../base/steps.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { MvccScanOptions, MvccScanResult, ScanRow } from '../../storage/mvcc/mvcc-types.ts';
 import { liveSizeOf } from '../../storage/mvcc/scan/live-size.ts';

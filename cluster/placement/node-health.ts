@@ -3,8 +3,8 @@
  * with it for `deadAfterMs`. A node that comes back counts as steady only after a delay, which doubles with each
  * failure. A flapping node therefore keeps its replicas, but receives no new ones for balancing.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Clock } from '../../base/env/env.ts';
 import type { NodeView } from './planner/cluster-view.ts';
 
 interface Liveness {

@@ -2,10 +2,10 @@
  * A node's view of the other nodes and of the tables' placement rules. The view comes from the membership record, the
  * node's connections and its replica of the system range. The controller's last bulletin fills in the rest.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/base/env/env.ts';
-import { LEADER_PREFERENCES_KEY, decodePreferences } from '../../src/base/kv/leader-preference.ts';
-import { TABLE_COPIES_KEY, decodeCopies } from '../../src/base/kv/table-copies.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import type { Clock } from '../../base/env/env.ts';
+import { LEADER_PREFERENCES_KEY, decodePreferences } from '../../base/kv/leader-preference.ts';
+import { TABLE_COPIES_KEY, decodeCopies } from '../../base/kv/table-copies.ts';
 import type { MembershipRecord, MemberNode } from '../membership/membership-record.ts';
 import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';

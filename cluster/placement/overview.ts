@@ -3,12 +3,12 @@
  * nodes. Each reports on the ranges that it leads, and on its replicas that have no leader. This works without a
  * controller, and also covers ranges that have lost their majority.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { withPort } from '../../src/base/ip-address.ts';
-import type { Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, pointSpan, spanContains, spansOverlap } from '../../src/base/span.ts';
-import type { ClusterAdmin, NodeOverview, RangeOverview } from '../../src/base/kv/cluster-admin.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { withPort } from '../../base/ip-address.ts';
+import type { Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, pointSpan, spanContains, spansOverlap } from '../../base/span.ts';
+import type { ClusterAdmin, NodeOverview, RangeOverview } from '../../base/kv/cluster-admin.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import { replicaNodesOf, isSettled } from '../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../store/raft-group.ts';

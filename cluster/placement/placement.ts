@@ -3,20 +3,20 @@
  * leadership to better nodes (`leader-manager.ts`), and answers the controller's requests. While it leads the first
  * range, it also runs the controller (`controller.ts`). The SQL layer administers the cluster through this class.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Span } from '../../src/base/span.ts';
-import { KEY_MIN } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Span } from '../../base/span.ts';
+import { KEY_MIN } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
 import type {
   ClusterAdmin,
   MembershipChanges,
   NodeOverview,
   RangeOverview,
-} from '../../src/base/kv/cluster-admin.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { LiveSize, SpanMeasure } from '../../src/base/span-measure.ts';
-import { MembershipError } from '../../src/base/kv/membership-error.ts';
+} from '../../base/kv/cluster-admin.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { LiveSize, SpanMeasure } from '../../base/span-measure.ts';
+import { MembershipError } from '../../base/kv/membership-error.ts';
 import { autoSplitMarkerKey, clearAutoSplitMarker } from '../gateway/routing/range-ids.ts';
 import type { RangeChanges } from '../membership/range-changes.ts';
 import type { MembershipAdmin } from '../membership/membership-admin.ts';
@@ -39,7 +39,7 @@ import { SurveyResponder } from './survey.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
-import { SINCE } from '../../src/base/version.ts';
+import { SINCE } from '../../base/version.ts';
 
 export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfterMs'> {
   readonly env: Env;

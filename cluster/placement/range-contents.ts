@@ -3,10 +3,10 @@
  * estimate is cheaper, but it includes old versions, reflects compression, and provides no keys. The scan reads small
  * batches with pauses between them.
  */
-import type { Key, Span } from '../../src/base/span.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/base/env/env.ts';
-import { TABLES_SPAN, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
+import type { Scheduler } from '../../base/env/env.ts';
+import { TABLES_SPAN, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';

@@ -1,7 +1,7 @@
 /** Measurements that the leader of a range takes and reports to the placement controller. */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import { tableIdOf, tablePrefix, tableSpan } from '../../src/base/kv/keyspace.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import { tableIdOf, tablePrefix, tableSpan } from '../../base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 

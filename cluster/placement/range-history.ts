@@ -2,7 +2,7 @@
  * The controller's memory of each range between surveys: when it last changed, had a failed step, or had traffic. A new
  * controller starts without history, so at first it only makes repairs.
  */
-import type { RangeId } from '../../src/base/ids.ts';
+import type { RangeId } from '../../base/ids.ts';
 import type { RangeView } from './planner/cluster-view.ts';
 import type { RangeFacts } from './range-facts.ts';
 import type { SurveyedRange } from './survey.ts';

@@ -2,11 +2,11 @@
  * Pure lookups of the per-table placement rules that apply to a range: preferred leader locations and replication
  * factor.
  */
-import type { Span } from '../../src/base/span.ts';
-import { KEY_MIN, spansOverlap } from '../../src/base/span.ts';
-import { tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
-import type { LeaderPreferences } from '../../src/base/kv/leader-preference.ts';
-import type { TableCopies } from '../../src/base/kv/table-copies.ts';
+import type { Span } from '../../base/span.ts';
+import { KEY_MIN, spansOverlap } from '../../base/span.ts';
+import { tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
+import type { LeaderPreferences } from '../../base/kv/leader-preference.ts';
+import type { TableCopies } from '../../base/kv/table-copies.ts';
 
 export interface RangeRules {
   readonly preferences: LeaderPreferences;

@@ -3,14 +3,14 @@
  * replicas of the whole span, and otherwise from the leaders of the span's ranges. Live rows are always measured by the
  * leaders.
  */
-import type { Env } from '../../src/base/env/env.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { intersectSpans } from '../../src/base/span.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { LiveSize, SpanMeasure } from '../../src/base/span-measure.ts';
-import { addSizes, NO_LIVE_ROWS } from '../../src/base/span-measure.ts';
+import type { Env } from '../../base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { intersectSpans } from '../../base/span.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { LiveSize, SpanMeasure } from '../../base/span-measure.ts';
+import { addSizes, NO_LIVE_ROWS } from '../../base/span-measure.ts';
 import type { MeasuredPart, MeasureRequest } from '../protocol/bodies/placement.ts';
 import type { Store } from '../store/store.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';

@@ -3,8 +3,8 @@
  * that halves its load. A cut is avoided if it would make many transactions need two-phase commit. A cut lies just
  * before a table row, and is never a row's key.
  */
-import type { Key, Span } from '../../src/base/span.ts';
-import { ROW_END, indexPrefixOf } from '../../src/base/kv/keyspace.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { ROW_END, indexPrefixOf } from '../../base/kv/keyspace.ts';
 import type { Sample, KeyBounds } from './key-samples.ts';
 
 /** Summary of a range's current rows, excluding old versions. */

@@ -8,7 +8,7 @@
  * together, and a split in a quiet hour would slow them down permanently. A load-based split requires that the same key
  * has halved the load for several periods.
  */
-import type { Key, Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../base/span.ts';
 import type { Sample } from './key-samples.ts';
 import type { Contents, Traffic } from './split-choice.ts';
 import { evenCuts, halvingCut, isHalving, wouldSplitCommits } from './split-choice.ts';

@@ -3,7 +3,7 @@
  * leads. The reply contains only the changes since the previous reply, which the request identifies by a token. Each
  * request also carries a bulletin of information that only the controller has.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { isNewer } from '../protocol/range-descriptor.ts';
 import type { RangeFacts } from './range-facts.ts';

@@ -2,11 +2,11 @@
  * Binary encoders and decoders for the fields of range requests and replies. Decoders throw `ByteDecodeError` on
  * malformed input.
  */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { NewFence, TableFence } from '../../src/base/kv/kv-client.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
 import type { LockGrant, LogPosition, RangeRequest, Write } from './requests.ts';
 
 export function writeRoute(out: ByteWriter, request: RangeRequest): void {

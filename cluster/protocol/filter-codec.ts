@@ -4,10 +4,10 @@
  *
  * Each read has a filter number, or 0 for no filter. A filter's bytes follow the first use of its number.
  */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { Span } from '../../src/base/span.ts';
-import type { FilteredRead } from '../../src/base/kv/read-filter.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { Span } from '../../base/span.ts';
+import type { FilteredRead } from '../../base/kv/read-filter.ts';
 
 /** Once a request has this many bytes of filters, further filters are left out. */
 const FILTER_BYTES_MAX = 256 << 10;

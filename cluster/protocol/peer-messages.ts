@@ -5,11 +5,11 @@
  * Bodies travel as MessagePack unless they have a codec, so their field names are part of the wire format. An older
  * release ignores a field that it does not know.
  */
-import type { NodeId, RangeId, TxnId } from '../../src/base/ids.ts';
-import type { TableFence } from '../../src/base/kv/kv-client.ts';
-import type { DroppedSpan } from '../../src/base/kv/space-admin.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { NodeId, RangeId, TxnId } from '../../base/ids.ts';
+import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { DroppedSpan } from '../../base/kv/space-admin.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import type { SurveyRequest, SurveyResponse } from '../placement/survey.ts';
 import { call, cast } from '../transport/peer-message.ts';

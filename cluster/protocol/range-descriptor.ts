@@ -3,11 +3,11 @@
  * The `generation` increases with each split or merge. The `edition` is the configuration version, which increases with
  * each change of replicas.
  */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { NODE_ID_MAX, nodeId } from '../../src/base/ids.ts';
-import type { Span } from '../../src/base/span.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { NODE_ID_MAX, nodeId } from '../../base/ids.ts';
+import type { Span } from '../../base/span.ts';
 
 export interface ReplicaSet {
   readonly edition: number;

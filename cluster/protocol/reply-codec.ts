@@ -2,13 +2,13 @@
  * Binary encoding of range replies. Replies on the hot path of transactions have a hand-written encoding, and the rest
  * use MessagePack.
  */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { PackedRows, allOf } from '../../src/base/packed-rows.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvRow } from '../../src/base/kv/kv-client.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { PackedRows, allOf } from '../../base/packed-rows.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { KvRow } from '../../base/kv/kv-client.ts';
 import { msgpack } from '../transport/body-codec.ts';
 import {
   readGrant,

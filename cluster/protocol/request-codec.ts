@@ -2,13 +2,13 @@
  * Binary encoding of range requests. Requests on the hot path of transactions (reads, locks, prepare, resolve) have a
  * hand-written encoding. The rest use MessagePack after the tag `OTHER`.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { AttemptId, NodeId, TxnId } from '../../src/base/ids.ts';
-import { NODE_ID_MAX, nodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { assert } from '../../base/assert.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
+import { NODE_ID_MAX, nodeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { msgpack } from '../transport/body-codec.ts';
 import {
   oneOf,

@@ -5,20 +5,14 @@
  * Every request identifies its range by id and generation, and may only use keys within that range's span. A replica
  * replies `moved` if its range does not match (RANGE-2, TXN-11), and `notLeader` if it is not the leader.
  */
-import type { AttemptId, NodeId, TxnId } from '../../src/base/ids.ts';
-import type { DecodedColumns, PackedPart } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type {
-  KvRow,
-  LockWait,
-  NewFence,
-  RowProgram,
-  TableFence,
-} from '../../src/base/kv/kv-client.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
-import type { FilteredRead } from '../../src/base/kv/read-filter.ts';
-import type { ReservationMode } from '../../src/base/kv/read-advisor.ts';
+import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
+import type { DecodedColumns, PackedPart } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { KvRow, LockWait, NewFence, RowProgram, TableFence } from '../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import type { FilteredRead } from '../../base/kv/read-filter.ts';
+import type { ReservationMode } from '../../base/kv/read-advisor.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 
 interface Routed {

@@ -1,7 +1,7 @@
 /** What gateways and leaders must agree on about a read that carries a reservation (TXN-22), including its encoding. */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { TxnId } from '../../src/base/ids.ts';
-import type { Key, Span } from '../../src/base/span.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { Key, Span } from '../../base/span.ts';
 import { oneOf } from './codec-parts.ts';
 import type { Reservation } from './requests.ts';
 

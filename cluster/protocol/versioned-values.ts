@@ -1,7 +1,7 @@
 /** The values in the reply to a `get` request with `isVersioned`: the commit timestamp, followed by the stored bytes. */
-import { asBuffer } from '../../src/base/bytes.ts';
-import type { KvVersion } from '../../src/base/kv/kv-client.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { asBuffer } from '../../base/bytes.ts';
+import type { KvVersion } from '../../base/kv/kv-client.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 
 const TIMESTAMP_BYTES = 8;
 

@@ -1,5 +1,5 @@
 /** Tallies the votes of one Raft election or pre-vote round. */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { Configuration, VoteResult } from './quorum.ts';
 import { isVoter, membersOf, voteResult } from './quorum.ts';
 

@@ -3,8 +3,8 @@
  * entries are copies, so that one entry does not keep a whole network frame in memory. Malformed input throws
  * `ByteDecodeError`.
  */
-import { ByteDecodeError, ByteReader, ByteWriter, copyOf } from '../../src/base/bytes.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, copyOf } from '../../base/bytes.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { Append, Entry, Message } from './messages.ts';
 
 const KINDS = [

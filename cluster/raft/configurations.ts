@@ -3,8 +3,8 @@
  * even before it is committed. If the entry is overwritten, the previous configuration applies again (Ongaro's thesis,
  * chapter 4).
  */
-import { must } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { Configuration } from './quorum.ts';
 
 interface Change {

@@ -12,7 +12,7 @@
  * for their first election. When many ranges start together, this spreads their leaders over the nodes and avoids split
  * votes.
  */
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 
 /**
  * Extra ticks that non-preferred replicas wait before the first election, because processes do not start at exactly the

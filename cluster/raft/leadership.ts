@@ -14,9 +14,9 @@
  * Once a leadership transfer has begun, the leader accepts no proposals (RANGE-1, LEASE-2). The transfer cannot be
  * canceled: it either succeeds or the leader steps down. There is at most one transfer per term.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { Counters } from '../../src/base/counters.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import { assert } from '../../base/assert.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { AppendReply, Entry, HeartbeatReply, Message } from './messages.ts';
 import { Progress } from './progress.ts';
 import type { Configuration } from './quorum.ts';

@@ -5,7 +5,7 @@
  * when an acknowledged message was sent, and the lease is measured from that time. A member that may have lost data
  * sets `abstains`. Its replies report how far its log reaches, but do not count toward any quorum (ADR 0018).
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 
 export interface Entry {
   readonly index: number;

@@ -8,8 +8,8 @@
  *
  * Invariant: `0 <= match < next`.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import { assert } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 

@@ -2,7 +2,7 @@
  * Raft membership configurations and quorum arithmetic. `outgoing` supports joint consensus: while it is not empty,
  * every decision needs a majority of `voters` and a majority of `outgoing`.
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 
 export interface Configuration {
   readonly voters: readonly NodeId[];

@@ -11,7 +11,7 @@
  *
  * The owner limits the tail's size with `trimIndex` and `compact`.
  */
-import { assert, must } from '../../src/base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import type { Entry } from './messages.ts';
 
 /** Memory overhead charged per entry, so that a limit in bytes also limits the number of small entries. */

@@ -21,10 +21,10 @@
  * to make up for a delay, because a burst of ticks would end this waiting period early. During the period a node
  * ignores pre-votes, so a pre-candidate repeats its request every tick until it has seen a first leader.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { Counters } from '../../src/base/counters.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import { assert } from '../../base/assert.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { Ballot } from './ballot.ts';
 import { Configurations, mayFollow } from './configurations.ts';
 import { ElectionClock } from './election-clock.ts';

@@ -1,7 +1,7 @@
 /** The options, initial state and status report of a Raft node. */
-import type { Counters } from '../../src/base/counters.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { ElectionStart } from './election-clock.ts';
 import type { LeadershipOptions, PeerStatus } from './leadership.ts';
 import type { Entry } from './messages.ts';

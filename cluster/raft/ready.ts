@@ -7,7 +7,7 @@
  * 3. Send `afterPersist` once this batch and all earlier ones are durable. It holds acknowledgments and votes (RAFT-1).
  * 4. Apply `committed` in order, and call `applied`.
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { Entry, Message } from './messages.ts';
 
 export type Role = 'follower' | 'precandidate' | 'candidate' | 'leader';

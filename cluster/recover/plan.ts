@@ -4,13 +4,13 @@
  * most recent data for it. The resulting ranges cover the key space, and their descriptors are newer than any that a
  * survivor knows.
  */
-import { must } from '../../src/base/assert.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import type { Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, intersectSpans, spanOutside } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, addMs, maxTimestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, intersectSpans, spanOutside } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, addMs, maxTimestamp } from '../../base/timestamp.ts';
 import { acceptorsOf, isQuorum } from '../clock/acceptors.ts';
 import type { MembershipRecord, MemberNode } from '../membership/membership-record.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';

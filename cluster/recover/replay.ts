@@ -3,7 +3,7 @@
  * the replicas would reach if this node led every range. This is used only for disaster recovery after the loss of a
  * majority, and only on a copy of the node's data.
  */
-import type { RangeId } from '../../src/base/ids.ts';
+import type { RangeId } from '../../base/ids.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import { applyCommand, clearFence } from '../replica/apply.ts';
 import { decodeCommand } from '../replica/command.ts';

@@ -2,12 +2,12 @@
  * Applies a disaster recovery plan to the replayed copy of a survivor's data. Afterward the node has exactly the ranges
  * assigned to it, as their only voter, and no rows outside them. Their Raft logs restart from that state.
  */
-import { must } from '../../src/base/assert.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { makeAttemptId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import { spanContains } from '../../src/base/span.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { makeAttemptId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import { spanContains } from '../../base/span.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import { applyCommand } from '../replica/apply.ts';
 import { NO_LOCKS } from '../replica/transferred-locks.ts';

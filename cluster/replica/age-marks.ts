@@ -2,8 +2,8 @@
  * Finds the timestamp that was current a given time ago. Age is measured with the monotonic clock, because timestamps
  * jump when a wall clock is wrong. The marks belong to the node, so a split or a new leader does not restart the count.
  */
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
 
 interface Mark {
   readonly atMs: number;

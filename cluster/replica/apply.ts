@@ -6,15 +6,15 @@
  *
  * Applying is synchronous, except for splits and for commits of large transactions, which read from the store.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { AttemptId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { pointSpan, spanContains } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
+import type { AttemptId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { pointSpan, spanContains } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import { chunkSpan } from '../../storage/codec/write-chunk.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';

@@ -4,10 +4,10 @@
  * and in the log up to that entry. A replica that has applied the entry has the final data for that timestamp, and can
  * serve reads without a leader, lease or clock.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import { spanCovers, spanHasAll } from '../../src/base/span.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import { spanCovers, spanHasAll } from '../../base/span.ts';
 import type { GetRequest, RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { Replica } from './replica.ts';
 import { keysAt, rowsAt } from './state-read.ts';

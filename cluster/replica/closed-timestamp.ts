@@ -4,8 +4,8 @@
  * `closed-timestamps.ts`). Once the replica has applied that index, the timestamp stays closed permanently, across leader
  * changes and in both halves of a split.
  */
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 
 interface ClosedMark {
   readonly ts: Timestamp;

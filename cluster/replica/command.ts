@@ -8,11 +8,11 @@
  * timestamp of a `ceiling` command is the new read ceiling itself. A new leader thus starts above that ceiling even if
  * it has not applied the entry yet.
  */
-import type { AttemptId, TxnId } from '../../src/base/ids.ts';
-import { ByteDecodeError, ByteReader, ByteWriter, float64At } from '../../src/base/bytes.ts';
-import { assert } from '../../src/base/assert.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { AttemptId, TxnId } from '../../base/ids.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, float64At } from '../../base/bytes.ts';
+import { assert } from '../../base/assert.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
 import type { Write } from '../protocol/requests.ts';

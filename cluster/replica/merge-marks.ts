@@ -2,9 +2,9 @@
  * The merge-related part of a range's replicated state (RANGE-3). A merge is identified by the timestamp at which its
  * left range began it. Merges at the same boundary run one after another, so their timestamps increase.
  */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 import type { MergeStepCommand } from './command.ts';
 
 /** Each field identifies a merge by its timestamp, or is 0 if there is none. */

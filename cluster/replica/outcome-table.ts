@@ -11,20 +11,14 @@
  * Invariants: an attempt is either plain or held, never both, and its commit timestamp never changes. The order of
  * outcomes is the same on every replica, and survives encoding and decoding.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { AttemptId } from '../../src/base/ids.ts';
-import {
-  attemptCounter,
-  attemptNode,
-  attemptTime,
-  makeAttemptId,
-  nodeId,
-} from '../../src/base/ids.ts';
-import type { Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TICKS_PER_MS } from '../../src/base/timestamp.ts';
+import { assert } from '../../base/assert.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { AttemptId } from '../../base/ids.ts';
+import { attemptCounter, attemptNode, attemptTime, makeAttemptId, nodeId } from '../../base/ids.ts';
+import type { Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TICKS_PER_MS } from '../../base/timestamp.ts';
 import { decodeSpans, encodeSpans } from './command.ts';
 
 export interface Outcome {

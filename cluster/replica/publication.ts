@@ -2,8 +2,8 @@
  * Determines when a commit's timestamp is published to the quorum clock. Replicating the entry is often enough
  * (CLOCK-2).
  */
-import type { AttemptId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { AttemptId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Replica } from './replica.ts';
 
 /**

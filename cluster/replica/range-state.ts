@@ -10,16 +10,16 @@
  * - TXN-12: an outcome is forgotten once it is free and its attempt's time is below `horizon`. The horizon trails the
  *   entries' timestamps at a fixed distance, so all replicas forget an outcome at the same entry.
  */
-import { ChurnMap } from '../../src/base/collections/churn-map.ts';
-import { assert } from '../../src/base/assert.ts';
-import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { AttemptId, RangeId } from '../../src/base/ids.ts';
-import { rangeId, attemptTime } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TICKS_PER_MS, TS_ZERO, addMs, maxTimestamp } from '../../src/base/timestamp.ts';
+import { ChurnMap } from '../../base/collections/churn-map.ts';
+import { assert } from '../../base/assert.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { AttemptId, RangeId } from '../../base/ids.ts';
+import { rangeId, attemptTime } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TICKS_PER_MS, TS_ZERO, addMs, maxTimestamp } from '../../base/timestamp.ts';
 import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';

@@ -11,19 +11,19 @@
  * The evaluators are in `cluster/leader`. This file handles role changes, proposals, the order of applying, the lease
  * and the read ceiling. Disk, network and the `Ready` loop are in `cluster/store`.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { Cancellation } from '../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { AttemptId, NodeId, RangeId, TxnId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, addMs, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import { assert } from '../../base/assert.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { AttemptId, NodeId, RangeId, TxnId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, addMs, maxTimestamp, minTimestamp } from '../../base/timestamp.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Hlc } from '../clock/hlc.ts';
-import type { ProgramRunner } from '../../src/base/kv/kv-client.ts';
+import type { ProgramRunner } from '../../base/kv/kv-client.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { SuspendDetector } from '../clock/suspend-detector.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
@@ -43,7 +43,7 @@ import { deletesOf, holderKeys } from '../leader/commit/pending-writes.ts';
 import type { VersionAges } from './age-marks.ts';
 import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
-import type { FilterDecoder } from '../../src/base/kv/read-filter.ts';
+import type { FilterDecoder } from '../../base/kv/read-filter.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {

@@ -2,18 +2,12 @@
  * Reads a replica's applied state at a timestamp. The caller must have ensured that the state is final at that
  * timestamp. Used by the leader (`eval-read.ts`) and by follower reads (`closed-read.ts`).
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { abandon, isPromise, thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import {
-  KEY_MIN,
-  intersectSpans,
-  keyAfter,
-  prefixSpan,
-  spanContains,
-} from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TABLES_SPAN, indexPrefixOf } from '../../src/base/kv/keyspace.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { abandon, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MIN, intersectSpans, keyAfter, prefixSpan, spanContains } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../base/kv/keyspace.ts';
 import { moved } from '../leader/replies.ts';
 import type {
   GetRequest,
@@ -25,7 +19,7 @@ import type {
   Unrouted,
 } from '../protocol/requests.ts';
 import { encodeVersioned } from '../protocol/versioned-values.ts';
-import { run, wait, type Steps } from '../../src/base/steps.ts';
+import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Replica } from './replica.ts';
 

@@ -6,12 +6,12 @@
  * Transactions with span locks appear only in the last part, because a release that does not know span locks must not
  * confirm their grants.
  */
-import { must } from '../../src/base/assert.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { TxnId } from '../../src/base/ids.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { must } from '../../base/assert.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { readList, readSpan, readSpans, writeSpan, writeSpans } from '../protocol/codec-parts.ts';
 
 /**

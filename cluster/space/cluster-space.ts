@@ -2,12 +2,12 @@
  * Assembles the components that reclaim a node's disk space, and the calls through which SQL reaches them on all nodes.
  * Nodes of older versions do not answer these calls, so drop records are kept until those nodes are upgraded.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import type { Span } from '../../src/base/span.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { PROTECTIONS_SPAN } from '../../src/base/kv/protection-rows.ts';
-import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../src/base/kv/space-admin.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { Span } from '../../base/span.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { PROTECTIONS_SPAN } from '../../base/kv/protection-rows.ts';
+import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../base/kv/space-admin.ts';
 import { DroppedSpans } from './dropped-spans.ts';
 import type { ReclaimerPorts } from './space-reclaimer.ts';
 import { SpaceReclaimer } from './space-reclaimer.ts';
@@ -15,7 +15,7 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { ProtectionFollower, type FollowerPorts } from './protections/protection-follower.ts';
 import { ProtectionMonitor } from './protections/protection-monitor.ts';
-import type { KeptHistory } from '../../src/base/kv/feed-status.ts';
+import type { KeptHistory } from '../../base/kv/feed-status.ts';
 
 export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
   readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'now'>;

@@ -6,9 +6,9 @@
  * A write needs room at each replica whose node is up. Deletions may also use most of the reserve. This protects only
  * availability. Measurements are up to 100 ms old, and a node whose disk does fill up still exits safely (LOG-2).
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Env } from '../../base/env/env.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import type { DiskSpace } from '../placement/disk-space.ts';
 import type { Transport } from '../transport/transport.ts';
 import { reserveOf } from './disk-shares.ts';

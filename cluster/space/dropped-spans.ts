@@ -5,10 +5,10 @@
  * timestamp. From then on, every permitted read sees the schema fence written by the drop, and log replay cannot bring
  * the rows back. A range's start key is not deleted, because it holds the table's schema fence.
  */
-import type { Key, Span } from '../../src/base/span.ts';
-import { intersectSpans, keyAfter } from '../../src/base/span.ts';
-import type { DroppedSpan } from '../../src/base/kv/space-admin.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { intersectSpans, keyAfter } from '../../base/span.ts';
+import type { DroppedSpan } from '../../base/kv/space-admin.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';

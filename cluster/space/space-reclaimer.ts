@@ -10,11 +10,11 @@
  * A checkpoint copies a deleted row into the history unless the threshold has passed its tombstone. That uses space
  * instead of freeing it, so a round prefers to wait until the threshold has passed all deletions in the memtable.
  */
-import type { Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { maxTimestamp, minTimestamp, TS_MAX, TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/base/env/env.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import type { Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { maxTimestamp, minTimestamp, TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
+import type { Env } from '../../base/env/env.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { Store } from '../store/store.ts';

@@ -2,11 +2,11 @@
  * Takes a node's checkpoints. A checkpoint durably writes the memtable together with the state of every range that has
  * changed. Afterward, the log entries and old versions that are no longer needed are released.
  */
-import type { RangeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { RangeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { ReplicaRemover } from './replica-removal.ts';
 import { installingBlob, rangesIn, stateBlob } from './local-blobs.ts';

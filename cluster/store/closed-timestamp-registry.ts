@@ -3,9 +3,9 @@
  * all its closed ranges, and a log index for each range. A replica is updated lazily, when its closed timestamp is
  * requested or its index is about to be replaced. Advancing the timestamp therefore costs nothing per range.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Announcement } from '../protocol/bodies/heartbeats.ts';
 

@@ -8,11 +8,11 @@
  * even examined while their coalesced heartbeats are answered (LEASE-6). A node that misses an announcement requests a
  * full one.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp, minTimestamp } from '../../base/timestamp.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { Published } from '../leader/reads/close-timestamp.ts';

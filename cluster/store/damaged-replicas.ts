@@ -15,12 +15,12 @@
  * applied index, because its log may be too far ahead for it to vote for any of them. It is not given leadership while
  * the snapshot is sent. Splits, merges and moves treat it like any replica that lags.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { spanCovers } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { spanCovers } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { RangeReply } from '../protocol/requests.ts';
 import type { RaftGroup } from './raft-group.ts';

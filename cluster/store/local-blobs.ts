@@ -2,9 +2,9 @@
  * Encodes the records that a node stores for each range next to its versions: the range state, the `installing` marker
  * and the replica tombstone.
  */
-import type { RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import type { RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { localKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { LocalWrite } from '../../storage/mvcc/mvcc-types.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';

@@ -7,16 +7,16 @@
  * installed, no messages are processed and no entries are applied. Afterward the Raft node is recreated from the
  * snapshot's position.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import { assert } from '../../base/assert.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import type { Env } from '../../base/env/env.ts';
 import { DamagedEntry } from '../../storage/engine/engine.ts';
 import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { pickRoundRobin } from '../placement/leader-choice.ts';

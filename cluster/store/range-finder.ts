@@ -2,7 +2,7 @@
  * Finds a node's ranges by key, using binary search. It relies on two invariants: a range's start key never changes,
  * and ranges on one node never overlap.
  */
-import type { Key, Span } from '../../src/base/span.ts';
+import type { Key, Span } from '../../base/span.ts';
 
 interface Located {
   readonly state: { readonly descriptor: Span };

@@ -6,12 +6,12 @@
  * configuration. A replica tombstone stores the descriptor that removed it, and older snapshots of those keys are
  * rejected.
  */
-import type { RangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Span } from '../../src/base/span.ts';
-import { spanOutside, spansOverlap } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { RangeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Span } from '../../base/span.ts';
+import { spanOutside, spansOverlap } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
 import type { LocalWrite } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';

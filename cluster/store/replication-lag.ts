@@ -3,7 +3,7 @@
  * entry, and the lag in time is the age of the first such entry. An idle range therefore has no lag. Ages come from the
  * leader's monotonic clock, so clock offsets do not affect them.
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { RaftNode } from '../raft/raft-node.ts';
 
 export interface ReplicaLag {

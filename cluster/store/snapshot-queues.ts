@@ -2,7 +2,7 @@
  * Queues outgoing snapshots, so that each peer is sent one at a time. A range appears at most once in a peer's queue,
  * so a queue is never longer than this node's number of ranges.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
 
 /** Resolves to the log index that the peer has reached, or undefined if the transfer failed. Never rejects. */
 type Outcome = Promise<number | undefined>;

@@ -17,13 +17,13 @@
  * When a transfer is abandoned, the receiver immediately deletes the staged writes and the rows outside its own
  * replicas. The next snapshot, or the removal of the replica, clears the rest.
  */
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../src/base/span.ts';
-import { spanContains, spansOverlap } from '../../src/base/span.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key } from '../../base/span.ts';
+import { spanContains, spansOverlap } from '../../base/span.ts';
+import type { Env } from '../../base/env/env.ts';
 import { decodeVersions, encodeVersions } from '../../storage/codec/version-codec.ts';
 import type { Installation } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';

@@ -5,9 +5,9 @@
  * The check is skipped for more than `RANGES_MAX` ranges. It would be slow, and one node rarely leads that many ranges
  * alone.
  */
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 
 interface LedRange {

@@ -16,19 +16,19 @@
  *
  * Requests are evaluated in cluster/leader. Replicas are moved between nodes in cluster/membership.
  */
-import type { Cancellation } from '../../src/base/cancellation.ts';
-import { assert } from '../../src/base/assert.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import { assert } from '../../base/assert.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
+import type { LockQueue } from '../../base/kv/lock-queue.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import type { Env } from '../../base/env/env.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';

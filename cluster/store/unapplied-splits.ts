@@ -6,8 +6,8 @@
  * snapshot. Before it deletes its rows, it therefore asks the other nodes what became of the split. It then either
  * applies the split or learns that its copy is no longer needed.
  */
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Key } from '../../src/base/span.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key } from '../../base/span.ts';
 import type { LocatedReplica } from '../protocol/bodies/placement.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { LogPosition } from '../protocol/requests.ts';

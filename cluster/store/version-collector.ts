@@ -11,11 +11,11 @@
  * - Nothing is deleted from a range that a snapshot is replacing. The MVCC store looks up thresholds while it holds its
  *   writer lock, so no snapshot installation can begin in between.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/base/env/env.ts';
+import { must } from '../../base/assert.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { maxTimestamp, TS_ZERO } from '../../base/timestamp.ts';
+import type { Scheduler } from '../../base/env/env.ts';
 import type { CollectCursor, Thresholds } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import { RangeFinder } from './range-finder.ts';

@@ -3,8 +3,8 @@
  * have their own codecs, which are several times faster.
  */
 import { Packr } from 'msgpackr';
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
 
 export interface BodyCodec<Body> {
   write(out: ByteWriter, body: Body): void;

@@ -2,8 +2,8 @@
  * Cheap timeouts for operations that rarely time out. A timer for each request would cost more than the request itself,
  * so one timer periodically sweeps all deadlines. A timeout fires up to `SWEEP_MS` late, and never early.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { Clock, Scheduler } from '../../src/base/env/env.ts';
+import { assert } from '../../base/assert.ts';
+import type { Clock, Scheduler } from '../../base/env/env.ts';
 
 /** Interval between sweeps, and thus the longest delay of a timeout. */
 const SWEEP_MS = 100;

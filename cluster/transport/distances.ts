@@ -5,7 +5,7 @@
  * The values should reflect network distance and not load. So each is the minimum of several measurements, and the
  * distance between nodes on the same host is zero. If all nodes share one host, nothing is measured.
  */
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { PeerEcho } from './peer-echo.ts';
 import type { Transport } from './transport.ts';
 import type { DistanceReport } from '../protocol/bodies/placement.ts';

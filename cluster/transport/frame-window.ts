@@ -8,7 +8,7 @@
  * Memory is bounded. A frame that is `WINDOW` or more behind the newest of its epoch counts as a duplicate, and only
  * the `EPOCHS` most recently discovered epochs are kept.
  */
-import { reached } from '../../src/base/sim-hooks/probe.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
 
 const WINDOW = 1024;
 const EPOCHS = 8;

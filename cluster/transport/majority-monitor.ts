@@ -4,7 +4,7 @@
  *
  * This is only a hint for when to give up. Safety does not depend on it.
  */
-import type { Clock } from '../../src/base/env/env.ts';
+import type { Clock } from '../../base/env/env.ts';
 
 /** Time allowed for a lost connection to come back, or for a starting cluster to connect. */
 const GRACE_MS = 1000;

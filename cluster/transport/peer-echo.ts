@@ -2,8 +2,8 @@
  * Measures the round-trip time and clock offset to each peer on demand (Cristian's algorithm). The fastest of several
  * exchanges is used, because the slower ones include queueing delay.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Clock } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Clock } from '../../base/env/env.ts';
 import type { Transport } from './transport.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 

@@ -12,8 +12,8 @@
  *
  * The result is only a hint for routing and for giving up on calls. Safety does not depend on it.
  */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Env } from '../../src/base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Env } from '../../base/env/env.ts';
 
 export const PING_MS = 250;
 /**

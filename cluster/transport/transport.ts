@@ -15,16 +15,16 @@
  * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
  * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
  */
-import { ChurnMap } from '../../src/base/collections/churn-map.ts';
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { QuorateError } from '../../src/base/errors.ts';
-import { Cancellation } from '../../src/base/cancellation.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { Env, Introduction, Network } from '../../src/base/env/env.ts';
+import { ChurnMap } from '../../base/collections/churn-map.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { Cancellation } from '../../base/cancellation.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { Env, Introduction, Network } from '../../base/env/env.ts';
 import type { BodyCodec } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';
 import { Deadlines } from './deadlines.ts';
@@ -32,8 +32,8 @@ import { FrameWindow } from './frame-window.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
 import type { PeerCall, PeerMessage } from './peer-message.ts';
-import { must } from '../../src/base/assert.ts';
-import { OLDEST_PEER_VERSION } from '../../src/base/version.ts';
+import { must } from '../../base/assert.ts';
+import { OLDEST_PEER_VERSION } from '../../base/version.ts';
 
 export type TransportErrorCode =
   | 'peer_down'

@@ -2,8 +2,8 @@
  * The expressions that implement the `ctid` system column. A row's `ctid` is a function of its stored key, which the
  * session computes (ctid-numbers.ts). Keys appear in these expressions as `text`, because their datums are strings.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Key } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import type { Key } from '../../base/span.ts';
 import type { ScalarImpl, Volatility } from '../functions/function-types.ts';
 import { mapArray } from '../types/arrays/array.ts';
 import type { ArrayValue } from '../types/datum.ts';

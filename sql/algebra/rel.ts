@@ -3,9 +3,9 @@
  * identified by id, and `outputColumns` lists those that a relation produces. Column names are kept only for EXPLAIN
  * and messages.
  */
-import { unreachable } from '../../src/base/assert.ts';
-import type { LockWait } from '../../src/base/kv/kv-client.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
+import { unreachable } from '../../base/assert.ts';
+import type { LockWait } from '../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ResolvedAggregate, ResolvedSetFunction } from '../functions/function-types.ts';
 import type { RangeSupport } from '../functions/windows/in-range.ts';

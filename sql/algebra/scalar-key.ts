@@ -3,7 +3,7 @@
  * GROUP BY or in ORDER BY with DISTINCT. Two subqueries are equal if they are written alike: the columns that a
  * subquery defines are identified by position instead of by id.
  */
-import { unreachable } from '../../src/base/assert.ts';
+import { unreachable } from '../../base/assert.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { AggregateCallRel, GroupingSetsRel, Rel, SetCallRel } from './rel.ts';

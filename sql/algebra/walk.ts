@@ -2,7 +2,7 @@
  * Generic traversal and rewriting of bound trees, and simple analyses built on them, such as column usage and
  * volatility.
  */
-import { unreachable } from '../../src/base/assert.ts';
+import { unreachable } from '../../base/assert.ts';
 import { ADVISORY_FUNCTIONS } from '../functions/system/advisory-functions.ts';
 import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from '../functions/system/stored-size-functions.ts';

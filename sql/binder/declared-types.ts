@@ -1,5 +1,5 @@
 /** Binds the declared types of routine parameters and variables, including `t.a%TYPE`, `t%ROWTYPE` and pseudo-types. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { columnsByName } from '../catalog/descriptors.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -7,7 +7,7 @@ import type { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { BindContext } from './bind-context.ts';
 import type { ScopeTable } from './scope.ts';
-import { editDistance } from '../../src/base/similar-words.ts';
+import { editDistance } from '../../base/similar-words.ts';
 
 /**
  * The tables known at one point of a query. `visible` tables can be referenced there. `hidden` ones belong to the

@@ -3,7 +3,7 @@
  * is not loaded. The object is then looked up, and binding starts again.
  */
 import { CatalogMiss } from './catalog-names.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 
 /** Stops an endless loop in which a name that was found is reported as missing again. */
 const RETRIES_MAX = 10_000;

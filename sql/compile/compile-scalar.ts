@@ -3,7 +3,7 @@
  * executions is passed in the frame. Two rules are implemented only here: NULL handling for strict operators, which
  * still evaluate all of their operands, and the short-circuit evaluation of AND, OR, CASE and COALESCE.
  */
-import { must, unreachable } from '../../src/base/assert.ts';
+import { must, unreachable } from '../../base/assert.ts';
 import type {
   BinaryScalar,
   CallScalar,

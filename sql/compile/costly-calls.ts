@@ -3,8 +3,8 @@
  * yield, so it is offloaded if its arguments are large, if it exhausts its work budget (work-budget.ts), or if this
  * process lacks the memory for its temporary data.
  */
-import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
-import { withinBudget, lastSpentSteps } from '../../src/base/work-budget.ts';
+import { heapHasRoomFor } from '../../base/heap-gauge.ts';
+import { withinBudget, lastSpentSteps } from '../../base/work-budget.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
 import { SqlError } from '../errors/sql-error.ts';

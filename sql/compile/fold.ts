@@ -15,7 +15,7 @@ import {
 import { constant, FALSE, TRUE } from '../binder/expressions/coerce.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext, Offloader } from '../functions/eval-context.ts';
-import { unreachable } from '../../src/base/assert.ts';
+import { unreachable } from '../../base/assert.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
 import { NO_ROW, frameOf } from './frame.ts';

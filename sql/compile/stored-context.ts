@@ -3,7 +3,7 @@
  * keys. They are computed wherever the table's rows are encoded. User-defined functions in them may contain queries and
  * so need the planner (sql/plan/stored-calls.ts). This layer cannot import the planner, so it is injected.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { routinesCalledBy } from '../algebra/walk.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

@@ -1,6 +1,6 @@
 /** Finds the tables of the `coord` extension, in a session or outside one. */
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { TxnCatalog } from '../catalog/store/txn-catalog.ts';

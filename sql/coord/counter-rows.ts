@@ -2,9 +2,9 @@
  * The rows of `coord.counters`. A counter's row stays locked until the transaction ends, so its numbers are in commit
  * order, and a rollback returns them.
  */
-import type { KvTxn, LockOptions } from '../../src/base/kv/kv-client.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../src/base/maybe-promise.ts';
+import type { KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { TableCodec } from '../exec/tables/table-codec.ts';

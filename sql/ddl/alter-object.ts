@@ -1,5 +1,5 @@
 /** RENAME TO, SET SCHEMA and OWNER TO for every kind of object that has a descriptor. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
 import { asRelation, isOwnable } from '../catalog/descriptors.ts';

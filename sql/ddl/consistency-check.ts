@@ -1,8 +1,8 @@
 /** Checks that the redundant parts of a database's catalog agree with its descriptors, and that no reference dangles. */
-import { must } from '../../src/base/assert.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Key } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { descriptorOf } from '../catalog/routines/called-routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { decodeName } from '../catalog/store/descriptor-codec.ts';

@@ -4,12 +4,12 @@
  * those of its own descriptor plus one range of keys. Temporary objects and open tables are in memory, and need no
  * index.
  */
-import { must } from '../../src/base/assert.ts';
-import type { KvTxn } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { KvTxn } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { Key } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import type { Address, Dependency } from '../catalog/dependencies.ts';
 import {

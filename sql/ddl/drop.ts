@@ -2,8 +2,8 @@
  * Drops objects of any kind together with their dependents. The search visits the dependency graph in the order in which
  * PostgreSQL does, so errors and notices list the same objects in the same order.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Address, Dependency, DependencyType } from '../catalog/dependencies.ts';
 import { addressAt, addressKey, addressOf, isSameAddress } from '../catalog/dependencies.ts';
 import { SqlError } from '../errors/sql-error.ts';

@@ -1,5 +1,5 @@
 /** Checks the EXECUTE privilege on functions that a schema change itself evaluates, for example to fill a new index. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { expressionsOfIndex } from '../plan/changes/write-calls.ts';
 import type { StoredExpression } from '../routines/execute-checks.ts';

@@ -5,7 +5,7 @@
  * Every new version of a descriptor is compared with the old one, so no statement needs a check of its own. Only the
  * fields listed here may differ. The dependency graph prevents a member from being dropped.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';

@@ -1,6 +1,6 @@
 /** Where `fenced_by` may be set, and the fencing token that DDL needs if it changes the rows of such a table. */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { FENCED_BY, fencedBy } from '../catalog/tables/fenced-by.ts';
 import { kindOf, materializedOf } from '../catalog/tables/table-kinds.ts';

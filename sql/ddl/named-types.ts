@@ -2,7 +2,7 @@
  * Collects the user-defined types and functions that an expression uses, so that the catalog can store them with the
  * expression.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
 import { typeOid } from '../types/sql-type.ts';
 import type { Embedded, RecordField, SqlType } from '../types/sql-type.ts';

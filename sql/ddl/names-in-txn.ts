@@ -2,7 +2,7 @@
  * Resolves names in definitions that the catalog will store, such as a view's query or a policy's conditions. The
  * lookups are reads of the transaction, so it cannot commit if a name comes to mean something else in the meantime.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
 import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
 import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
@@ -21,7 +21,7 @@ import { requireTypeUsage } from './type-usage.ts';
 import { routinesNamed } from './overloads.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import { retryBinding } from '../catalog/binding-retry.ts';
-import { wait } from '../../src/base/steps.ts';
+import { wait } from '../../base/steps.ts';
 
 /**
  * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms

@@ -2,8 +2,8 @@
  * Allocates the ids of catalog objects. Ids are reserved in batches by separate small transactions, so that sessions
  * creating different objects do not block each other. A reserved id that is not used is lost.
  */
-import type { KvClient, LockOptions } from '../../src/base/kv/kv-client.ts';
-import { runTransaction } from '../../src/base/kv/run-transaction.ts';
+import type { KvClient, LockOptions } from '../../base/kv/kv-client.ts';
+import { runTransaction } from '../../base/kv/run-transaction.ts';
 import { FIRST_OBJECT_ID, ID_COUNTER_KEY } from '../catalog/store/catalog-keys.ts';
 
 const BATCH_SIZE = 64;

@@ -2,7 +2,7 @@
  * What the generic DDL operations need to know about each kind of catalog object. The kinds are defined in sql/objects
  * and listed in all-kinds.ts.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type {
   Address,
   CatalogAddress,

@@ -1,5 +1,5 @@
 /** Resolves the relations that defaults and checks name in strings (see named-relations.ts). */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Descriptor, NamedRelation } from '../catalog/descriptors.ts';
 import {
   mayNameRelations,

@@ -2,9 +2,9 @@
  * Rewrites all schema fences from the catalog after a cluster recovery. A recovery can roll ranges back to different
  * points in time, or leave them empty. Their fences then disagree with the catalog and would reject every statement.
  */
-import type { Key } from '../../src/base/span.ts';
-import { CATALOG_SPAN } from '../../src/base/kv/keyspace.ts';
-import type { KvClient, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
+import type { Key } from '../../base/span.ts';
+import { CATALOG_SPAN } from '../../base/kv/keyspace.ts';
+import type { KvClient, LockOptions, SessionTxn } from '../../base/kv/kv-client.ts';
 import { isDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { isFixedOid } from '../types/enumeration.ts';

@@ -2,8 +2,8 @@
  * Writes new versions of descriptors together with their schema fences and dependency edges. A schema change consists
  * of ordinary writes in an ordinary transaction. They commit or roll back with it, and its later statements see them.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { garbageKey } from '../catalog/store/catalog-keys.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { encodeGarbage } from '../catalog/store/descriptor-codec.ts';

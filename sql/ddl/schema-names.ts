@@ -2,8 +2,8 @@
  * Name resolution for DDL statements: finds the object that a name refers to, and checks which names are free. All
  * lookups read the catalog through the statement's transaction.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type { FindType } from '../catalog/catalog-names.ts';
 import type { NameParts } from '../catalog/tables/constraint-names.ts';
 import { candidateName } from '../catalog/tables/constraint-names.ts';

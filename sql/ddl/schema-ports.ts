@@ -1,6 +1,6 @@
 /** The interface through which DDL statements use their session. */
-import type { SessionTxn, LockOptions, NodeInfo } from '../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import type { SessionTxn, LockOptions, NodeInfo } from '../../base/kv/kv-client.ts';
+import type { Steps } from '../../base/steps.ts';
 import type {
   Descriptor,
   SequenceDescriptor,

@@ -1,5 +1,5 @@
 /** Privilege and ownership checks for DDL statements. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import { databaseWithOid } from '../catalog/roles/databases.ts';
 import type { RelationDescriptor, Ownable } from '../catalog/descriptors.ts';
 import { requirePrivilege } from '../catalog/roles/relation-privileges.ts';

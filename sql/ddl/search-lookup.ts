@@ -1,6 +1,6 @@
 /** Looks up text search configurations and dictionaries by name, within the transaction of a schema change. */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import { configurationNamedBy, configurationText } from '../binder/calls/search-calls.ts';
 import type { ConfigurationDescriptor, SearchDescriptor } from '../catalog/types/search-objects.ts';
 import {

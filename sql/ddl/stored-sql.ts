@@ -2,7 +2,7 @@
  * A uniform view of the SQL whose names were resolved when it was stored: the queries of views, the conditions of
  * policies and triggers, and the standard bodies and parameter defaults of routines.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { dataStatementsOf } from '../binder/calls/inlining.ts';
 import { tryCoerce } from '../binder/expressions/coerce.ts';

@@ -2,9 +2,9 @@
  * The replication factor of a table, set by `WITH (replicas = 5)`. It is stored in the descriptor like other storage
  * parameters. The cluster layer does not read descriptors, so it is also stored in a single row that covers all tables.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
-import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../src/base/kv/table-copies.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
+import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../base/kv/table-copies.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import { requirePermanentTable } from '../catalog/temporary/temporary-checks.ts';

@@ -1,5 +1,5 @@
 /** DDL rules that apply only to temporary tables, views and sequences. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { TableDescriptor, TableTraits } from '../catalog/descriptors.ts';
 import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';

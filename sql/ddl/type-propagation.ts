@@ -6,8 +6,8 @@
  * stop any transaction that still uses the old definition. No row is rewritten, because stored values refer to enum
  * labels by rank and to fields by id.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { Address } from '../catalog/dependencies.ts';

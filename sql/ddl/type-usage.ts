@@ -2,7 +2,7 @@
  * Checks the USAGE privilege on types. It is needed to create an object that depends on a type, but not to use values
  * of the type.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import { userTypeName, namedPart } from '../types/user-types.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { SqlType } from '../types/sql-type.ts';

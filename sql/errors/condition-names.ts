@@ -1,5 +1,5 @@
 /** The condition names that PL/pgSQL accepts for SQLSTATEs, from appendix A of the PostgreSQL manual. */
-import { lazy } from '../../src/base/lazy.ts';
+import { lazy } from '../../base/lazy.ts';
 import CONDITIONS from './data/condition-names.json' with { type: 'json' };
 import { SqlError } from './sql-error.ts';
 import { SQLSTATE } from './sqlstate.ts';

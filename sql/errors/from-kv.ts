@@ -3,11 +3,11 @@
  * normally handles `snapshot_moved` and `schema_mismatch` by retrying. If a retry is no longer possible, they become
  * 40001.
  */
-import { ScratchError } from '../../src/base/scratch.ts';
-import type { BackupErrorCode } from '../../src/base/kv/backups.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { MembershipError } from '../../src/base/kv/membership-error.ts';
+import { ScratchError } from '../../base/scratch.ts';
+import type { BackupErrorCode } from '../../base/kv/backups.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { MembershipError } from '../../base/kv/membership-error.ts';
 import { SqlError, serializationFailure } from './sql-error.ts';
 import type { SqlState } from './sqlstate.ts';
 import { SQLSTATE } from './sqlstate.ts';

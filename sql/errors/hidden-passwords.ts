@@ -1,5 +1,5 @@
 /** Keeps passwords out of the errors that quote a statement. Clients write their errors to logs. */
-import { HIDDEN, hidePasswords } from '../../src/base/hide-passwords.ts';
+import { HIDDEN, hidePasswords } from '../../base/hide-passwords.ts';
 import { SqlError, errorPosition } from './sql-error.ts';
 
 /** Removes the quoted token from an error about `text`, if the token may be a part of a password. */

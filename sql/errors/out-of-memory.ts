@@ -1,5 +1,5 @@
 /** Errors (53200) for a heap that is actually full, and the check that precedes a large allocation. */
-import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
+import { heapHasRoomFor } from '../../base/heap-gauge.ts';
 import { SqlError } from './sql-error.ts';
 import { SQLSTATE } from './sqlstate.ts';
 

@@ -3,8 +3,8 @@
  * layers throw this class, and the wire protocol only formats it. Where PostgreSQL has the same error, the message uses
  * its wording, because users and tools search for those words.
  */
-import { QuorateError } from '../../src/base/errors.ts';
-import type { RetryScope } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { RetryScope } from '../../base/errors.ts';
 import { SQLSTATE } from './sqlstate.ts';
 import type { SqlState } from './sqlstate.ts';
 

@@ -5,10 +5,10 @@
  * the expression again from the start. An evaluation may therefore run several times. Its side effects are recorded,
  * and later runs replay their results instead of repeating them.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import { resumed, run, wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { resumed, run, wait } from '../../base/steps.ts';
 import { notSupported } from '../errors/sql-error.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { CallTarget } from '../functions/eval-context.ts';
 import type { CallOutcome } from '../functions/offloaded-call.ts';
 import type { Datum, Row } from '../types/datum.ts';

@@ -3,7 +3,7 @@
  * the event loop for 70 ms at half a million entries. So only the first keys go into a single `Map`, in insertion
  * order, and later keys are spread over many. The caller is responsible for the memory budget.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { RowKey } from './row-keys.ts';
 import { hashOf } from './row-keys.ts';
 

@@ -3,7 +3,7 @@
  * intervals. Four bytes of each key, its *word*, are cached next to its offset, so that the sort seldom has to read the
  * key itself.
  */
-import type { Work } from '../../src/base/work.ts';
+import type { Work } from '../../base/work.ts';
 
 /** Size of the length prefix that precedes each key. */
 export const LENGTH_BYTES = 4;

@@ -6,7 +6,7 @@
  * Sizes are cheap estimates. The operator's limit counts only the values. The node's budget also counts the data
  * structures that hold them, which for narrow rows are larger than the values.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Row } from '../types/datum.ts';

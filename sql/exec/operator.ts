@@ -7,12 +7,12 @@
  * - Every loop over rows counts them with a `Yielder`, which yields to the event loop and checks for cancellation.
  */
 import type { Predicate } from '../compile/row-env.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Row } from '../types/datum.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
-import type { Work } from '../../src/base/work.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
+import type { Work } from '../../base/work.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from './time-slice.ts';

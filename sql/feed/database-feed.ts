@@ -7,14 +7,14 @@
  * commits (FEED-7). If that commit adds a table or gives one a new primary index, the key-value feed is opened again
  * just before it, with the new spans.
  */
-import { must } from '../../src/base/assert.ts';
-import { TABLES_SPAN, tableIdOf } from '../../src/base/kv/keyspace.ts';
-import type { KvClient, KvRow } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
-import { nextSteadily, type SteadyFeedPorts } from '../../src/base/kv/steady-feed.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
-import { spanContains, type Span } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import { TABLES_SPAN, tableIdOf } from '../../base/kv/keyspace.ts';
+import type { KvClient, KvRow } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { FeedChange, FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import { nextSteadily, type SteadyFeedPorts } from '../../base/kv/steady-feed.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import { spanContains, type Span } from '../../base/span.ts';
 import {
   addMs,
   justBefore,
@@ -22,7 +22,7 @@ import {
   minTimestamp,
   TS_ZERO,
   type Timestamp,
-} from '../../src/base/timestamp.ts';
+} from '../../base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { readNoLaterThan } from './feed-snapshots.ts';

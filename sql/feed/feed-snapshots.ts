@@ -1,6 +1,6 @@
 /** The snapshots at which feeds read the catalog. */
-import type { KvClient, SessionTxn } from '../../src/base/kv/kv-client.ts';
-import { minTimestamp, type Timestamp } from '../../src/base/timestamp.ts';
+import type { KvClient, SessionTxn } from '../../base/kv/kv-client.ts';
+import { minTimestamp, type Timestamp } from '../../base/timestamp.ts';
 
 type Snapshots = Pick<KvClient, 'begin' | 'now'>;
 

@@ -1,8 +1,8 @@
 /** The descriptors of one database at one timestamp, and the tables among them that a feed follows. */
-import { must } from '../../src/base/assert.ts';
-import type { KvRow } from '../../src/base/kv/kv-client.ts';
-import { tableIdOf } from '../../src/base/kv/keyspace.ts';
-import type { Span } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import type { KvRow } from '../../base/kv/kv-client.ts';
+import { tableIdOf } from '../../base/kv/keyspace.ts';
+import type { Span } from '../../base/span.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import { idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';

@@ -1,7 +1,7 @@
 /** A decoded change of a row, as the feeds of tables and of databases deliver it. */
-import type { FeedChange } from '../../src/base/kv/kv-feed.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { FeedChange } from '../../base/kv/kv-feed.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import type { Row } from '../types/datum.ts';

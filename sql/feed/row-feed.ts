@@ -9,14 +9,14 @@
  *
  * The feed checks no privileges, and does not expand a partitioned table into its partitions.
  */
-import { must } from '../../src/base/assert.ts';
-import { isTablePrefix, TABLES_SPAN, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
-import { pointSpan, type Key } from '../../src/base/span.ts';
-import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { isTablePrefix, TABLES_SPAN, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import { pointSpan, type Key } from '../../base/span.ts';
+import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';

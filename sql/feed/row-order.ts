@@ -6,13 +6,13 @@
  * Changes of one kind arrive in key order, so it sorts runs of them: consecutive changes of one kind in one
  * transaction.
  */
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
-import { rankOfChange, type FeedChange } from '../../src/base/kv/kv-feed.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { SortedSpool, type SpoolFormat } from '../../base/collections/sorted-spool.ts';
+import { rankOfChange, type FeedChange } from '../../base/kv/kv-feed.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 
 /** The number of hexadecimal digits in a timestamp. */
 const TS_DIGITS = 14;

@@ -2,8 +2,8 @@
  * The descriptors that one table had during the commits that a row feed has not delivered yet. FEED-7: a row is decoded
  * by the descriptor as of its commit. The catalog cache cannot provide that, because it has only the current one.
  */
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { TS_ZERO, type Timestamp } from '../../src/base/timestamp.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { TS_ZERO, type Timestamp } from '../../base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 
 interface TableVersion {

@@ -3,9 +3,9 @@
  * of its two net updates is valid. So if it changes a unique column in several rows of a table, each of those updates
  * becomes a delete and an insert. A single such update is safe, because deletes precede it and inserts follow it.
  */
-import { must } from '../../src/base/assert.ts';
-import { RANK, type FeedChange } from '../../src/base/kv/kv-feed.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { RANK, type FeedChange } from '../../base/kv/kv-feed.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isExclusion } from '../catalog/tables/exclusion.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';

@@ -1,5 +1,5 @@
 /** Catalog lookups for built-in functions. The layers that own the catalog implement these interfaces. */
-import type { Span } from '../../src/base/span.ts';
+import type { Span } from '../../base/span.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
 import type { PartitionHooks } from './system/partition-functions.ts';

@@ -6,7 +6,7 @@
  * The members that need catalog descriptors are added by sql/algebra/evaluation-types.ts. No built-in function uses
  * them.
  */
-import type { Span } from '../../src/base/span.ts';
+import type { Span } from '../../base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './system/socket-address.ts';

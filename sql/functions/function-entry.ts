@@ -9,7 +9,7 @@ import type { ScalarImpl, Signature, Volatility } from './function-types.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
 import { isReplayableFunction } from './replayable-functions.ts';
 import type { Implementation, NullOf, ParameterList, ResultOf } from './signature.ts';
-import { assert } from '../../src/base/assert.ts';
+import { assert } from '../../base/assert.ts';
 
 export interface Declaration extends Signature {
   /** How many of the last `argTypes` a call may omit. */

@@ -3,7 +3,7 @@
  * implementation is a synchronous function on datums. A strict one (`isStrict`) is never called with a NULL argument:
  * the result is then NULL.
  */
-import type { Work } from '../../src/base/work.ts';
+import type { Work } from '../../base/work.ts';
 import type { Cast } from '../types/casts/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';

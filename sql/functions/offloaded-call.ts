@@ -2,7 +2,7 @@
  * Represents a call of a built-in function, operator or cast as plain data, and evaluates it outside the session. A
  * node offloads calls that would block its event loop to a worker process (`CallRunner`).
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { SqlErrorFields } from '../errors/sql-error.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { SqlState } from '../errors/sqlstate.ts';

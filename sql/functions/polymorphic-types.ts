@@ -24,7 +24,7 @@ import {
 import { arrayOf, displayName, multirangeTypeOf } from '../types/type-registry.ts';
 import { isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { isAnonymous } from '../types/records/mixed-records.ts';
 
 type PolymorphicType =

@@ -51,7 +51,7 @@ import { setWithVariadicArray, withVariadicArray } from './variadic.ts';
 import { FUNCTION_GROUPS } from './groups/all-groups.ts';
 import { OPERATOR_FUNCTIONS } from './operators/operator-functions.ts';
 import { overloadsOf } from './function-entry.ts';
-import { lazy } from '../../src/base/lazy.ts';
+import { lazy } from '../../base/lazy.ts';
 import { SLOT_FUNCTIONS, SLOT_SETS } from './system/slot-functions.ts';
 
 const scalars = lazy(() =>

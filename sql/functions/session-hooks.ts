@@ -2,7 +2,7 @@
  * The services of a session that built-in functions use: sequences, advisory locks, `ctid` values, notifications
  * and replication slots.
  */
-import type { Key } from '../../src/base/span.ts';
+import type { Key } from '../../base/span.ts';
 
 /** Sequence operations, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {

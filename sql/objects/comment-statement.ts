@@ -2,8 +2,8 @@
  * COMMENT ON. A comment is stored in its object's descriptor and is dropped with the object. Built-in objects and
  * extensions have no descriptor, so their comments are separate catalog rows.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { addressAt, addressOf } from '../catalog/dependencies.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';

@@ -1,6 +1,6 @@
 /** The usual implementations of the operations of an object kind. */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type { Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
 import { isOwnable } from '../catalog/descriptors.ts';

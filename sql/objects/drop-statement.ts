@@ -1,5 +1,5 @@
 /** The DROP statement: resolves the names, checks the privileges, and drops the objects as one set. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import { SYSTEM_SCHEMAS } from '../catalog/store/txn-catalog.ts';

@@ -3,7 +3,7 @@
  * and what range of the next column to read. The path with the lowest estimated cost wins. Without statistics, the
  * estimate uses a fixed selectivity for each kind of condition.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type {
   BinaryScalar,
   ColumnId,

@@ -3,7 +3,7 @@
  * ctid($1)`. The primary index can then find the row, and rows that do not match need no number. Every rewritten
  * comparison fails for a value that the session does not know, instead of selecting unrelated rows.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import {
   keyOfTid,
   keysOfTids,

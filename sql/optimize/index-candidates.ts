@@ -2,7 +2,7 @@
  * Derives the index that would serve a scan's conditions and order. The access path code decides which conditions an
  * index can serve: it is asked about a copy of the table that has the index.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { routinesCalledBy, someScalar } from '../algebra/walk.ts';

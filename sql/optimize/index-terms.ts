@@ -3,7 +3,7 @@
  * replaces that expression in the conditions, so the index can be treated as a plain one. A partial index is usable
  * only if the query's conditions imply its predicate.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { implies } from '../algebra/implication.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';

@@ -3,7 +3,7 @@
  * The number of rows per key is not estimated. The executor discovers it while reading the posting lists
  * (sql/exec/indexes/postings.ts), which wastes little work if the index does not help.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';

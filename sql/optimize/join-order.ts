@@ -7,7 +7,7 @@
  * Columns that are linked by equalities form an equivalence class. Any two relations with columns in one class can be
  * joined by an equality, even if the query does not state that equality.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { BinaryScalar, ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';

@@ -9,7 +9,7 @@
  *
  * The work is bounded by the number of parts alone. `steps` counts the pairs that were costed.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 
 export interface JoinGraph {
   readonly nodes: readonly JoinNode[];

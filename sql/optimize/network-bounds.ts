@@ -11,7 +11,7 @@ import { hostMask, networkOf } from '../types/modules/ip-address.ts';
 import type { IpAddress } from '../types/modules/ip-address.ts';
 import { arrayOf } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 
 function derived(name: string, type: SqlType, of: Scalar, make: (ip: IpAddress) => Datum): Scalar {
   return callOf(name, type, [of], ([ip = null]) => make(unpackIp(ip)));

@@ -15,7 +15,7 @@ import { rewriteInToExists } from './in-to-exists.ts';
 import { joinThroughSemiJoins } from './subquery-join-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/tables/statistics.ts';
-import type { Work } from '../../src/base/work.ts';
+import type { Work } from '../../base/work.ts';
 import { rewriteCtidComparisons } from './ctid-comparisons.ts';
 import { resolveDatabaseAlias } from './current-database.ts';
 import { checkIndirectCtidComparisons } from './indirect-ctid-comparisons.ts';

@@ -1,5 +1,5 @@
 /** Decides whether a projection or a join can deliver a requested row order without a sort, and stop early at a limit. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { JoinRel, LimitRel, ProjectRel, Rel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { RequestedOrder } from './access-path.ts';

@@ -22,7 +22,7 @@ import {
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
-import { unreachable } from '../../src/base/assert.ts';
+import { unreachable } from '../../base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { impliedBy, impliedUnlessNull } from './implied.ts';
 

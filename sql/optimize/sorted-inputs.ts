@@ -2,7 +2,7 @@
  * Decides when an aggregation can stream and when a join can be a merge join, because indexes deliver the rows in key
  * order. Inputs are never sorted for this purpose, because a sort costs more than hashing.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { AggregateRel, JoinRel, Rel, ScanRel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';

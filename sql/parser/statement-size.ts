@@ -2,7 +2,7 @@
  * Estimates the memory of syntax trees and plans while they are built. The length of the text is not a usable measure:
  * one long literal takes little memory, while `SELECT * FROM a_view` may take megabytes.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import { requireHeap } from '../errors/out-of-memory.ts';
 
 /** A running total for all sessions. Only a difference within one synchronous stretch of code is meaningful. */

@@ -1,5 +1,5 @@
 /** The usual ways for a kind to convert between the address of an object and its names. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import { kindOf } from '../catalog/tables/table-kinds.ts';

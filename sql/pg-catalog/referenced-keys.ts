@@ -2,7 +2,7 @@
  * The facts about a referenced table that the catalog rows of a foreign key contain. Most changes to a table leave them
  * as they are, so the rows of the many tables that may reference it need not be rebuilt.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Descriptor, ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex, referencedIndex } from '../catalog/descriptors.ts';
 import { columnNumbers } from './table-parts.ts';

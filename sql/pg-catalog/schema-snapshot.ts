@@ -3,7 +3,7 @@
  * from it. A snapshot is derived from an earlier one and shares its unchanged parts, so the cost of a new version
  * depends on the objects that changed.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -2,11 +2,11 @@
  * The rows and index entries of a system table, held in memory in key order. The structure is immutable: applying
  * changes returns a new one, which shares the pages that have no changes.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import type { LongWork } from '../../src/base/long-work.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../src/base/kv/kv-client.ts';
+import { must } from '../../base/assert.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import type { LongWork } from '../../base/long-work.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../base/kv/kv-client.ts';
 
 const BATCH_ROWS = 1000;
 /** A page is split when it has more rows than this. */

@@ -2,12 +2,12 @@
  * The tables of `pg_catalog` for one version of the schema. They are read by key and by span like any other table, but
  * from this node's memory. A table's rows are built when it is first read.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { Counters } from '../../src/base/counters.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { run } from '../../src/base/steps.ts';
-import type { LongWork } from '../../src/base/long-work.ts';
+import { assert } from '../../base/assert.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Steps } from '../../base/steps.ts';
+import { run } from '../../base/steps.ts';
+import type { LongWork } from '../../base/long-work.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SortedRows } from './sorted-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';

@@ -2,12 +2,12 @@
  * Builds the rows of one system table incrementally. For a new version of the schema, only the rows of changed objects
  * are rebuilt. Large rebuilds yield to the event loop.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Counters } from '../../src/base/counters.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import type { LongWork } from '../../src/base/long-work.ts';
-import type { KvRow } from '../../src/base/kv/kv-client.ts';
+import { must } from '../../base/assert.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { Key } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import type { LongWork } from '../../base/long-work.ts';
+import type { KvRow } from '../../base/kv/kv-client.ts';
 import type { TableCodec } from '../exec/tables/table-codec.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

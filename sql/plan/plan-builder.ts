@@ -2,7 +2,7 @@
  * Physical planning: turns relational algebra into plan nodes. There is one builder per query level. A subquery or the
  * lateral side of a join gets its own builder, which collects the outer columns that it references.
  */
-import { must, unreachable } from '../../src/base/assert.ts';
+import { must, unreachable } from '../../base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type {
   AggregateRel,

@@ -2,7 +2,7 @@
  * The nodes of a physical plan. A node is immutable and shared by all executions, and `open` creates the operators for
  * one execution. A row has one slot for each entry of `columns`. Unused slots may contain NULL.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
 import type { RuntimeFilter } from '../exec/vectors/row-tests.ts';

@@ -2,12 +2,12 @@
  * The planner binds a statement's syntax tree, optimizes it and builds a plan that sessions can share. It never waits
  * for I/O. When it needs a catalog entry that is not cached, it throws `CatalogMiss`.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import type { Work } from '../../src/base/work.ts';
-import { wait } from '../../src/base/steps.ts';
-import { ROW_END, indexPrefix } from '../../src/base/kv/keyspace.ts';
+import { must } from '../../base/assert.ts';
+import type { Key } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import type { Work } from '../../base/work.ts';
+import { wait } from '../../base/steps.ts';
+import { ROW_END, indexPrefix } from '../../base/kv/keyspace.ts';
 import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';

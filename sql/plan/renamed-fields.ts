@@ -1,5 +1,5 @@
 /** Rewrites the syntax that reads the fields of a row type, after fields are renamed, added or dropped. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { outputName } from '../binder/queries/output-name.ts';
 import type { FieldSite, FieldUse } from '../binder/queries/query-notes.ts';

@@ -2,7 +2,7 @@
  * Rewrites expressions stored in the catalog after a type is renamed or its enum labels or fields change, so that they
  * keep their meaning.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { outputName } from '../binder/queries/output-name.ts';
 import { isTypeName, isRangeConstructorCall } from '../binder/type-schemas.ts';

@@ -3,7 +3,7 @@
  * EXISTS. The planner then prefers plans that return their first rows early, and operators start with small batches.
  * Unless a goal is exact, it affects only performance: the node must still return all its rows on demand.
  */
-import { attempt } from '../../src/base/kv/read-filter.ts';
+import { attempt } from '../../base/kv/read-filter.ts';
 import type { LimitRel, ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';

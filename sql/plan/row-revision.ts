@@ -1,8 +1,8 @@
 /** Reads the `row_revision` of a single row. */
-import type { TableFence } from '../../src/base/kv/kv-client.ts';
-import { thenMaybe, type MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Key } from '../../src/base/span.ts';
-import { SINCE } from '../../src/base/version.ts';
+import type { TableFence } from '../../base/kv/kv-client.ts';
+import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import type { Key } from '../../base/span.ts';
+import { SINCE } from '../../base/version.ts';
 import { ROW_REVISION } from '../catalog/catalog-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import { revisionOf } from '../exec/operators/revision-operator.ts';

@@ -1,5 +1,5 @@
 /** The interface through which DDL statements use the binder. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Expr, Query } from '../parser/ast/ast.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';

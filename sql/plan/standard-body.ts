@@ -1,5 +1,5 @@
 /** Resolves the names in a `RETURN ...` or `BEGIN ATOMIC ... END` body when its routine is created, as for a view. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Change } from '../algebra/change.ts';
 import { stepsOfChange } from '../algebra/change-parts.ts';
 import type { Scalar } from '../algebra/scalar.ts';

@@ -4,11 +4,11 @@
  * and plans again. Plans are immutable and shared between sessions.
  */
 import type { Execution } from './execution.ts';
-import type { TableFence } from '../../src/base/kv/kv-client.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import type { Work } from '../../src/base/work.ts';
+import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { Key } from '../../base/span.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Steps } from '../../base/steps.ts';
+import type { Work } from '../../base/work.ts';
 import type { SchemaExpressions } from './schema-expressions.ts';
 import type { ExplainRenderOptions, PlanOutline } from './explain/explained.ts';
 import type { Instruments } from './explain/measured-node.ts';

@@ -4,10 +4,10 @@
  * read no table. Names resolve to the copies embedded in the table's descriptor. A call never yields, so its work is
  * limited by a step count that does not depend on the machine.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
-import type { Work } from '../../src/base/work.ts';
-import { runToCompletion } from '../../src/base/work.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
+import type { Work } from '../../base/work.ts';
+import { runToCompletion } from '../../base/work.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
 import { bindQuery } from '../binder/queries/query.ts';

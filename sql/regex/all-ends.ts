@@ -5,7 +5,7 @@
 import type { Subject } from './automaton.ts';
 import type { Matcher } from './matcher.ts';
 import type { Preference } from './syntax.ts';
-import { spend } from '../../src/base/work-budget.ts';
+import { spend } from '../../base/work-budget.ts';
 
 const NONE = -1;
 

@@ -5,7 +5,7 @@
  */
 import type { Alphabet } from './char-set.ts';
 import type { Direction, Program } from './program.ts';
-import { spend } from '../../src/base/work-budget.ts';
+import { spend } from '../../base/work-budget.ts';
 
 /** The text to match, with the zero-width assertions that are true at each position. */
 export interface Subject {

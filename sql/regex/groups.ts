@@ -9,7 +9,7 @@ import type { Matcher } from './matcher.ts';
 import { RegexError } from './regex-error.ts';
 import type { Node } from './syntax.ts';
 import { repeatNode } from './syntax.ts';
-import { spend } from '../../src/base/work-budget.ts';
+import { spend } from '../../base/work-budget.ts';
 import { requireHeap } from '../errors/out-of-memory.ts';
 
 export type Span = readonly [start: number, end: number];

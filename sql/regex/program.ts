@@ -2,12 +2,12 @@
  * Compiles a regular expression into the instructions of an NFA (Thompson's construction), which reads either forward
  * or backward.
  */
-import { spend } from '../../src/base/work-budget.ts';
+import { spend } from '../../base/work-budget.ts';
 import type { Alphabet } from './char-set.ts';
 import type { Boundaries } from './boundaries.ts';
 import { RegexError } from './regex-error.ts';
 import type { Node } from './syntax.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 
 export type Direction = 'forward' | 'backward';
 

@@ -8,7 +8,7 @@ import {
   POSTGRES_EPOCH_UNIX_MS,
   TICKS_PER_MS,
   type Timestamp,
-} from '../../src/base/timestamp.ts';
+} from '../../base/timestamp.ts';
 
 /** The positions within one timestamp. The gaps absorb clients that acknowledge `lsn + 1`. */
 export const LSN_OFFSET = {

@@ -2,13 +2,13 @@
  * Reads the catalog of a backup into memory. A restore takes only what is read here, and the rows of the indexes that
  * these descriptors list. Dropped indexes and the rows of another restore that was running are therefore left behind.
  */
-import { must } from '../../src/base/assert.ts';
-import type { BackupSnapshot, ReserveMemory } from '../../src/base/kv/backups.ts';
-import type { KvRow } from '../../src/base/kv/kv-client.ts';
-import type { Span } from '../../src/base/span.ts';
-import { pointSpan } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { BackupSnapshot, ReserveMemory } from '../../base/kv/backups.ts';
+import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { Span } from '../../base/span.ts';
+import { pointSpan } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';

@@ -8,8 +8,8 @@
  * The operator's roles, through which the restoring session is a superuser, keep that access. The merge gives no other
  * role and no password a way to become a superuser that it did not have.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import { privilegesOfRole, roleNamed, roleWithOid } from '../catalog/roles/role-privileges.ts';
 import type { Membership, Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';

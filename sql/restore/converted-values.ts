@@ -2,7 +2,7 @@
  * Converts values from the types of a backup to the live types that replace them. Stored values refer to enum labels by
  * rank and to fields by id. Both depend on how a type came about, so they can differ between equal definitions.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import { labelOfRank, rankOfLabel } from '../types/enumeration.ts';

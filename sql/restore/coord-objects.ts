@@ -1,6 +1,6 @@
 /** What RESTORE TABLE does for tables that use the `coord` extension. Its members are never restored one by one. */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { otherEnd } from '../catalog/dependencies.ts';
 import type { Descriptor, ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';

@@ -1,5 +1,5 @@
 /** Rewrites the values in a table's descriptor: partition bounds, and the values of columns that older rows lack. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Bound, PartitionKey, RangeEnd } from '../catalog/partitions/inheritance.ts';
 import {

@@ -2,8 +2,8 @@
  * Checks that the target of RESTORE CLUSTER is empty: it may have roles, but no databases, schemas or objects of its
  * own. A node with an etcd port installs the `coord` extension automatically, so an unused one does not count.
  */
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';

@@ -1,6 +1,6 @@
 /** The foreign keys of restored tables that reference tables outside the restore. They must hold for the live rows. */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { referencedIndex } from '../catalog/descriptors.ts';
 import { isPartitioned, readTree } from '../catalog/partitions/inheritance-tree.ts';

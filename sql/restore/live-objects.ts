@@ -3,7 +3,7 @@
  * It can if its values, indexes and constraints mean the same with the live object. Labels, fields and columns are
  * matched by name.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
 import { asRelation, columnsByName, isOwnable, namedIndexes } from '../catalog/descriptors.ts';

@@ -2,7 +2,7 @@
  * Keeps the live sequences that restored tables use from repeating values. A live sequence can be behind its namesake
  * in the backup because it was created again, restarted or set back, or because it belongs to another cluster.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import { otherEnd } from '../catalog/dependencies.ts';
 import type { Descriptor, SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { referencesOf } from '../ddl/object-kind.ts';

@@ -2,9 +2,9 @@
  * The ids that a restore gives to the objects of a backup. The backup's own ids cannot be kept, because the target may
  * have used or reserved them. Ids that are reserved together keep their order, and so the order of creation.
  */
-import type { ReserveMemory } from '../../src/base/kv/backups.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import type { ReserveMemory } from '../../base/kv/backups.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { DERIVED_OIDS } from '../catalog/tables/part-oids.ts';
 import { TEMPORARY_IDS } from '../catalog/temporary/temporary-ids.ts';

@@ -2,7 +2,7 @@
  * Translates values of `regclass`, `regrole` and the other OID alias types. Such a value stands for a name, so it must
  * follow its object to the new id. Values of the plain type `oid` are only numbers, and stay as they are.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';

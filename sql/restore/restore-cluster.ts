@@ -1,7 +1,7 @@
 /** RESTORE CLUSTER: restores all roles and databases into an empty cluster. */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { addressAt } from '../catalog/dependencies.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';

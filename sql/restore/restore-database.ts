@@ -1,7 +1,7 @@
 /** RESTORE DATABASE, and the part of RESTORE CLUSTER that restores the contents of each database. */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { databaseNamed, databasesOf, rolesIn, topLevelParts } from '../catalog/roles/databases.ts';
 import { ownedObject } from '../catalog/roles/role-privileges.ts';
 import type {

@@ -1,5 +1,5 @@
 /** What the three forms of RESTORE have in common. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import type { BackupCluster, BackupDatabase } from './backup-catalog.ts';

@@ -2,7 +2,7 @@
  * Restores the subscriptions of a database. They return disabled, with the position and the tables' states that belong
  * to the restored rows.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../catalog/roles/subscriptions.ts';
 import { subscriptionsIn, subscriptionsOf } from '../catalog/roles/subscriptions.ts';

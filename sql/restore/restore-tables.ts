@@ -1,7 +1,7 @@
 /** RESTORE TABLE: restores tables into the session's database, beside the objects that are there. */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import type {
   Descriptor,
   NamedRelation,

@@ -3,15 +3,15 @@
  * descriptor has yet, and publishes all descriptors in one transaction. If any step fails, the loaded rows are
  * discarded (unpublished-tables.ts).
  */
-import { must } from '../../src/base/assert.ts';
-import { CLOCK_AHEAD_MAX_MS } from '../../src/base/kv/backups.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TICKS_PER_MS, addMs } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { CLOCK_AHEAD_MAX_MS } from '../../base/kv/backups.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { Key } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TICKS_PER_MS, addMs } from '../../base/timestamp.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import { loadKey } from '../catalog/store/catalog-keys.ts';
 import { encodeDescriptor } from '../catalog/store/descriptor-codec.ts';

@@ -3,17 +3,17 @@
  * stay packed, and only the table id in their keys changes. No other transaction uses the tables, and writing a batch
  * twice gives the same result, so a batch is simply repeated if its commit is ambiguous.
  */
-import { must } from '../../src/base/assert.ts';
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import type { BackupSnapshot } from '../../src/base/kv/backups.ts';
-import { indexPrefix, tablePrefix } from '../../src/base/kv/keyspace.ts';
-import type { KvClient, TableFence } from '../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
-import { PackedRows, allOf, unpacked } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter, prefixSpan } from '../../src/base/span.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import type { BackupSnapshot } from '../../base/kv/backups.ts';
+import { indexPrefix, tablePrefix } from '../../base/kv/keyspace.ts';
+import type { KvClient, TableFence } from '../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
+import { PackedRows, allOf, unpacked } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { keyAfter, prefixSpan } from '../../base/span.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { indexesOf } from '../objects/database/contents.ts';

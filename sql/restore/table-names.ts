@@ -3,8 +3,8 @@
  * statistics objects get another name if theirs is taken. After `orders AS old`, `orders_pkey` becomes `old_pkey`, and
  * the partition `y2026` becomes `old_y2026`.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { IndexDescriptor, Ownable, TableDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds } from '../catalog/descriptors.ts';
 import { childIdsOf } from '../catalog/partitions/inheritance-tree.ts';

@@ -1,5 +1,5 @@
 /** Selects what RESTORE TABLE takes from the backup: the named tables, their descendants, and what they need. */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import { otherEnd } from '../catalog/dependencies.ts';
 import type { Ownable, Referrer, TableDescriptor } from '../catalog/descriptors.ts';
 import { isOwnable, ownedSequenceIds } from '../catalog/descriptors.ts';

@@ -3,9 +3,9 @@
  * (converted-values.ts). Their keys, their index entries and even their partition may change, so these rows are decoded
  * and encoded again. All other rows are copied as bytes.
  */
-import { must } from '../../src/base/assert.ts';
-import type { KvRow } from '../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { namedIndexes } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';

@@ -2,9 +2,9 @@
  * The activation record of one routine call: its variables, its program counter and its open loops, subtransactions and
  * handlers.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { heapHasRoomFor } from '../../src/base/heap-gauge.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
+import { heapHasRoomFor } from '../../base/heap-gauge.ts';
 import type { ScalarFrame } from '../compile/frame.ts';
 import { frameOf } from '../compile/frame.ts';
 import { SqlError } from '../errors/sql-error.ts';

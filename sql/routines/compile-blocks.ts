@@ -1,5 +1,5 @@
 /** Compiles PL/pgSQL blocks, including their declarations and exception handlers, and the IF and CASE statements. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { isCollatable } from '../binder/expressions/collations.ts';
 import { bindVariableType } from '../binder/declared-types.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';

@@ -2,9 +2,9 @@
  * Compiles the PL/pgSQL cursor statements OPEN, FETCH, MOVE and CLOSE. Cursors belong to the session, and a cursor
  * variable contains only the cursor's name.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { wait } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
+import { wait } from '../../base/steps.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { DeclareCursor, FetchCursor, Statement } from '../parser/ast/ast-statement.ts';

@@ -2,7 +2,7 @@
  * Compiles PL/pgSQL loops. FOR and FOREACH use one instruction to open an iterator, and a second one to advance it or
  * exit the loop.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Control, Iteration, Target } from '../parser/plpgsql/ast-plpgsql.ts';

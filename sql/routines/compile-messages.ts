@@ -1,5 +1,5 @@
 /** Compiles the PL/pgSQL statements RAISE, ASSERT and GET DIAGNOSTICS. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { conditionsNamed, isSqlState } from '../errors/condition-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

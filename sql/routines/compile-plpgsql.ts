@@ -2,7 +2,7 @@
  * Compiles a PL/pgSQL routine into a program. This file sets up the initial variables and dispatches on the kind of
  * each statement.
  */
-import { must, unreachable } from '../../src/base/assert.ts';
+import { must, unreachable } from '../../base/assert.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { isOutput, isTriggerFunction, routineSignature } from '../catalog/routines/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';

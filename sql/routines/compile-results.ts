@@ -1,6 +1,6 @@
 /** Compiles the PL/pgSQL statements RETURN, RETURN NEXT and RETURN QUERY. */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { RowSource, Sql } from '../parser/plpgsql/ast-plpgsql.ts';

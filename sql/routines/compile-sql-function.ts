@@ -1,7 +1,7 @@
 /**
  * Compiles a `LANGUAGE sql` routine into a program. Its statements run in order, and the last one provides the result.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import { statementsOf } from '../binder/calls/inlining.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { isInput } from '../catalog/routines/routines.ts';

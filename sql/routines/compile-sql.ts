@@ -2,8 +2,8 @@
  * Compiles the SQL statements within PL/pgSQL: static statements with or without INTO, PERFORM, EXECUTE, CALL, COMMIT
  * and ROLLBACK.
  */
-import { must } from '../../src/base/assert.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import { bindProcedureCall } from '../binder/calls/routine-calls.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -2,7 +2,7 @@
  * Type conversion in PL/pgSQL. A value is converted by an assignment cast if one exists, and otherwise through its text
  * representation.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { tryCoerce } from '../binder/expressions/coerce.ts';
 import { NO_ROW, frameOf } from '../compile/frame.ts';
 import { compileIn, contextOf } from '../compile/row-expressions.ts';

@@ -2,7 +2,7 @@
  * Evaluates a user-defined aggregate over the rows collected for it. Each call of the transition function is a separate
  * evaluation, so the aggregate can wait or yield between rows.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { BoundUserAggregate } from '../algebra/routine-call.ts';
 import type { Compiled } from '../compile/frame.ts';
 import { NO_ROW, frameOf } from '../compile/frame.ts';

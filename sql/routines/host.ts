@@ -6,7 +6,7 @@
  * `once` replays the results that it has already received. So an instruction must not change variables until it has
  * everything it needs.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineCall } from '../algebra/routine-call.ts';

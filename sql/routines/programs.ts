@@ -1,5 +1,5 @@
 /** The cache of compiled routines. Each routine is compiled once, and its program lives as long as its descriptor. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { RoutineCall } from '../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { isInput } from '../catalog/routines/routines.ts';

@@ -3,7 +3,7 @@
  * cached for all sessions. It stays valid while the catalog is unchanged and the variables that it references keep
  * their types.
  */
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { fieldNamed } from '../binder/expressions/rows.ts';
@@ -17,7 +17,7 @@ import type { Activation } from './activation.ts';
 import { isAlike, isAnyRecord } from './conversions.ts';
 import type { CachedBinding } from './host.ts';
 import { TRANSITION_TABLE_PREFIX } from '../binder/variables.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 
 /**
  * Maximum number of cached bindings per site. Different search paths, users or record types need different bindings.

@@ -3,7 +3,7 @@
  * statements are built as strings and planned on every run.
  */
 import type { HostPlan, NestedRows, StatementText } from './host.ts';
-import type { Steps } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Variables } from '../binder/variables.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Statement } from '../parser/ast/ast-statement.ts';
@@ -15,7 +15,7 @@ import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import type { Conflict } from './site.ts';
 import { TrackedVariables, Site } from './site.ts';
-import { hidePasswords } from '../../src/base/hide-passwords.ts';
+import { hidePasswords } from '../../base/hide-passwords.ts';
 
 export interface Typed {
   readonly type: SqlType;

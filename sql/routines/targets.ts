@@ -1,5 +1,5 @@
 /** Assigns values to PL/pgSQL variables and to their fields. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Target } from '../parser/plpgsql/ast-plpgsql.ts';

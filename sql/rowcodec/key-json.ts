@@ -11,7 +11,7 @@
  *   0x86  array: the element count as an integer, then each element
  *   0x87  object: the pair count as an integer, then each key as text followed by its value
  */
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
 import { formatDecimal } from '../types/numeric/decimal.ts';
 import type { JsonbNode } from '../types/json/jsonb-node.ts';
 import { JSONB_RANK, isLeast } from '../types/json/jsonb-order.ts';

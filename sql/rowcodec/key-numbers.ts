@@ -11,7 +11,7 @@
  *
  * All integer types share one encoding, so a value has the same key as an int4 and as an int8.
  */
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
 import {
   DECIMAL_INFINITY,

@@ -4,7 +4,7 @@
  */
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import { listArray } from '../types/arrays/array.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
 
 /** The terminator. It sorts after NULL, which sorts after all values. */
 const END = 0xf9;

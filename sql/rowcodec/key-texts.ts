@@ -1,5 +1,5 @@
 /** Order-preserving key encoding of text and bytea values. See row-key.ts for the format. */
-import { ByteDecodeError, asBuffer } from '../../src/base/bytes.ts';
+import { ByteDecodeError, asBuffer } from '../../base/bytes.ts';
 import { complementText } from './key-numbers.ts';
 import type { KeyCursor } from './key-numbers.ts';
 

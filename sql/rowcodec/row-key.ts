@@ -23,7 +23,7 @@
  * mark of a row key (0x01) sorts before any further piece. Values that compare equal, such as 1.0 and 1.00, have the
  * same piece (see `keyKeepsValue`). A malformed piece throws `ByteDecodeError`.
  */
-import { ByteDecodeError } from '../../src/base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
 import { formatUuid, lowerCase, padCharacters } from '../types/text/characters.ts';
 import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Value } from '../types/datum.ts';

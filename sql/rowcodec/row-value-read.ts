@@ -2,7 +2,7 @@
  * Decodes the payloads of a row value according to the column's type. See row-value.ts for the format. The caller must
  * have checked that the payload ends within the row. A kind that is invalid for the type throws `ByteDecodeError`.
  */
-import { ByteDecodeError, utf8Text } from '../../src/base/bytes.ts';
+import { ByteDecodeError, utf8Text } from '../../base/bytes.ts';
 import { blanks, formatUuid, padCharacters } from '../types/text/characters.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import {

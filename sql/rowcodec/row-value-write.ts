@@ -2,7 +2,7 @@
  * Writes the entries of a row value into a reusable, growing scratch buffer. See row-value.ts for the format. The
  * buffer is not reentrant: encode one row or batch at a time, synchronously.
  */
-import { copyBytes } from '../../src/base/bytes.ts';
+import { copyBytes } from '../../base/bytes.ts';
 import { blanks } from '../types/text/characters.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';

@@ -21,9 +21,9 @@
  * A malformed row throws `ByteDecodeError`. Unknown column ids are skipped. All encoders share one scratch buffer, so
  * they are synchronous and return copies.
  */
-import { ByteDecodeError, asBuffer } from '../../src/base/bytes.ts';
-import type { PackedValues } from '../../src/base/packed-rows.ts';
-import { assert } from '../../src/base/assert.ts';
+import { ByteDecodeError, asBuffer } from '../../base/bytes.ts';
+import type { PackedValues } from '../../base/packed-rows.ts';
+import { assert } from '../../base/assert.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { payloadEnd, payloadReaderFor } from './row-value-read.ts';

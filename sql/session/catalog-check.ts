@@ -1,7 +1,7 @@
 /** Runs the catalog consistency check on all databases, for `quorate_check_catalog()` and `quorate doctor`. */
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { run } from '../../src/base/steps.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { Steps } from '../../base/steps.ts';
+import { run } from '../../base/steps.ts';
 import { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';

@@ -1,6 +1,6 @@
 /** Declares the questions that the SQL layers of the nodes ask each other. `peer-sessions.ts` answers them. */
 import type { NodeScanCounts } from '../statistics/scan-counts.ts';
-import type { PeerQuestion } from '../../src/base/kv/peer-question.ts';
+import type { PeerQuestion } from '../../base/kv/peer-question.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from './conflicts/learned-reads.ts';
 import type { NodeView, SignalRequest, SignalResult } from './activity/peer-sessions.ts';

@@ -7,13 +7,13 @@
  */
 import type { ResultColumn } from '../types/result-column.ts';
 import type { Notice } from '../errors/notice.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Work } from '../../src/base/work.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Work } from '../../base/work.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
+import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import type { ReplicationChannel } from '../replication/slots/replication-channel.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */

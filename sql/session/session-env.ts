@@ -1,10 +1,10 @@
 /**
- * The ports through which a session gets time, randomness and timers. `src/base/env` implements them, and tests supply
+ * The ports through which a session gets time, randomness and timers. `base/env` implements them, and tests supply
  * virtual ones.
  */
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { EPOCH_UNIX_MS, POSTGRES_EPOCH_UNIX_MS, TICKS_PER_MS } from '../../src/base/timestamp.ts';
-import type { Counters } from '../../src/base/counters.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { EPOCH_UNIX_MS, POSTGRES_EPOCH_UNIX_MS, TICKS_PER_MS } from '../../base/timestamp.ts';
+import type { Counters } from '../../base/counters.ts';
 
 export interface SessionTimer {
   cancel(): void;

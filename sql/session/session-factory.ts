@@ -2,13 +2,13 @@
  * Creates the sessions of a node, and owns what they share: parsed statements, plans, catalog caches and sequence
  * allocators.
  */
-import { cancellationOf } from '../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { Publishers } from '../../src/base/publishers.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
-import type { Backups } from '../../src/base/kv/backups.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { Publishers } from '../../base/publishers.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import type { Backups } from '../../base/kv/backups.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from './activity/backend-signals.ts';
 import { CoordService } from './coord/coord-service.ts';
@@ -53,7 +53,7 @@ import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
 import { AutoAnalyze } from '../statistics/auto-analyze.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
 import { TableScanCounts } from '../statistics/scan-counts.ts';
-import { LongWork } from '../../src/base/long-work.ts';
+import { LongWork } from '../../base/long-work.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import { SystemTables } from '../pg-catalog/system-catalog.ts';
 import { NodeDatabases } from './node/node-databases.ts';
@@ -67,10 +67,10 @@ import { NO_SESSION } from './evaluation/no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
 import { SessionState } from './state/session-state.ts';
 import { answerPeers } from './activity/peer-sessions.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import { runSubscription } from './apply/subscription-worker.ts';
 import { SubscriptionScheduler } from './subscriptions/subscription-scheduler.ts';
-import type { SubscriptionStatus } from '../../src/base/subscription-status.ts';
+import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import { ActiveSlots } from '../replication/slots/active-slots.ts';
 import { requireReplicationRole } from './replication/slot-access.ts';
 import { withTwoWayCheck } from './subscriptions/two-way-check.ts';

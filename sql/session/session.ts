@@ -6,10 +6,10 @@
  * A session handles one message at a time, but `cancel` and `close` may be called at any moment. A message whose reads
  * can be answered immediately completes without a promise.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { UpcomingLock } from '../../src/base/kv/kv-client.ts';
-import type { KvError } from '../../src/base/kv/kv-errors.ts';
-import { SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { UpcomingLock } from '../../base/kv/kv-client.ts';
+import type { KvError } from '../../base/kv/kv-errors.ts';
+import { SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import {
   SqlError,
@@ -19,8 +19,8 @@ import {
   statementTooComplex,
 } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Steps } from '../../src/base/steps.ts';
-import { run, wait } from '../../src/base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import { run, wait } from '../../base/steps.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { PointCall } from './run/point-runner.ts';
@@ -75,11 +75,11 @@ import { QUERY_TRAITS } from './statements/statement-traits.ts';
 import { statementKind } from './statements/statement-kinds.ts';
 import type { SessionState } from './state/session-state.ts';
 import { TransactionTimeout } from './state/transaction-timeout.ts';
-import { hidePasswords } from '../../src/base/hide-passwords.ts';
+import { hidePasswords } from '../../base/hide-passwords.ts';
 import { isReplicationCommand } from '../replication/slots/command-parser.ts';
 import { runReplicationCommand } from './replication/replication-commands.ts';
 import { NO_PARAMETERS } from './run/bound-parameters.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from './run/newer-snapshot.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];

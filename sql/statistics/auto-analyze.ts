@@ -7,9 +7,9 @@
  * writes neither descriptors nor schema fences. Failed work is retried in a later round. Counts that a node has not yet
  * reported are lost when it stops.
  */
-import { run } from '../../src/base/steps.ts';
-import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { run } from '../../base/steps.ts';
+import type { KvClient, KvTxn } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/store/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

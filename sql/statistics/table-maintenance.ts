@@ -2,8 +2,8 @@
  * The cluster-wide state that decides when a table is analyzed automatically. Each changed table has one catalog row.
  * Client transactions never read or write these rows, so the rows cause no conflicts for them.
  */
-import type { Key } from '../../src/base/span.ts';
-import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
+import type { Key } from '../../base/span.ts';
+import type { KvClient, KvTxn } from '../../base/kv/kv-client.ts';
 import { MAINTENANCE_SPAN } from '../catalog/store/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Analyses } from '../catalog/tables/statistics.ts';

@@ -2,7 +2,7 @@
  * The binary wire format of all types. Scalar types have it in their modules, and this file adds arrays, ranges and
  * rows. A value that is too short throws 08P01. A value that is too long or malformed throws 22P03.
  */
-import type { ByteWriter } from '../../src/base/bytes.ts';
+import type { ByteWriter } from '../../base/bytes.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import {
   decodeBinaryArray,

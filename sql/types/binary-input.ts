@@ -1,5 +1,5 @@
 /** A sequential reader for the binary form of one value. Missing bytes throw 08P01, and leftover bytes throw 22P03. */
-import { asBuffer } from '../../src/base/bytes.ts';
+import { asBuffer } from '../../base/bytes.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { TextEncoding } from './text/encoding.ts';
 

@@ -2,7 +2,7 @@
  * Parses the compact notation for the columns of system relations. In `relname:name!`, the `!` after the type means NOT
  * NULL.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { SqlType } from './sql-type.ts';
 import { systemTypeByName } from './type-registry.ts';
 

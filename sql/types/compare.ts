@@ -10,8 +10,8 @@
 import { compareDecimals, decimalKey } from './numeric/decimal.ts';
 import type { ArrayValue, Datum, Interval, Value } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
-import { asBuffer } from '../../src/base/bytes.ts';
-import { must } from '../../src/base/assert.ts';
+import { asBuffer } from '../../base/bytes.ts';
+import { must } from '../../base/assert.ts';
 import { compareText, lowerCase } from './text/characters.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

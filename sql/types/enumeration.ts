@@ -7,7 +7,7 @@
  * Labels from CREATE TYPE and labels appended later get consecutive ranks: `a0`, `a1`, ... `az`, `b00`, ... A label
  * inserted between two others gets a short string between their ranks, such as `a0V`.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 
 export interface EnumLabel {
   readonly name: string;

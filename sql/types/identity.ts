@@ -6,7 +6,7 @@
  * Identity is defined for all types, including those without an equality operator, such as `json`. Use it to decide
  * whether a value has changed or whether a cached result applies.
  */
-import { asBuffer } from '../../src/base/bytes.ts';
+import { asBuffer } from '../../base/bytes.ts';
 import type { Datum, Row } from './datum.ts';
 
 /** Returns whether no expression can distinguish two datums. Both must have the same type. */

@@ -3,7 +3,7 @@
  * scalar type is defined by its module (modules/type-module.ts), and type-registry.ts looks up types and their names.
  * Compare types with `sameType`, or by `name` if the modifier does not matter.
  */
-import { assert, must } from '../../src/base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import type { TypeCollation } from './text/collation.ts';
 import { CITEXT_OID, isFixedOid } from './enumeration.ts';
 import type { Enumeration } from './enumeration.ts';

@@ -2,7 +2,7 @@
  * Finds built-in types by name or OID, and tells what the catalogs say about any type: its names, its category and its
  * array type. The facts of scalar types come from their modules. Those of arrays, ranges and rows are defined here.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';
 import type { ArrayValue, Value } from './datum.ts';

@@ -17,7 +17,7 @@ import type {
 } from './sql-type.ts';
 import { arrayOf, multirangeTypeOf } from './type-registry.ts';
 import { withoutDomain } from './sql-type.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 
 /**
  * The definition given by CREATE TYPE ... AS RANGE. The subtype is built in. The schemas are absent until one of the two

@@ -6,8 +6,8 @@ import { evaluateOffloaded } from '../../sql/functions/offloaded-call.ts';
 import type { OffloadedCall } from '../../sql/functions/offloaded-call.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import { datumBytes } from '../../sql/types/datum-size.ts';
-import { installHeapGauge } from '../base/heap-gauge.ts';
-import { V8HeapGauge } from '../base/env/node/heap/v8-heap-gauge.ts';
+import { installHeapGauge } from '../../base/heap-gauge.ts';
+import { V8HeapGauge } from '../../base/env/node/heap/v8-heap-gauge.ts';
 import type { WorkerReply, WorkerRequest } from '../app/host/workers/call-channel.ts';
 import { DatumAssembler, datumMessages } from '../app/host/workers/call-channel.ts';
 

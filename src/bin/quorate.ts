@@ -4,7 +4,7 @@
  * selected one, and turns a `QuorateError` into a short message and an exit code.
  */
 import process from 'node:process';
-import { QuorateError } from '../base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from './cli/command-line.ts';
 import { UsageError } from './cli/flag-parser.ts';
 import { GROUP_AND_OTHERS } from '../app/host/directory/data-directory.ts';

@@ -41,6 +41,7 @@ if (isInstalling && !existsSync(path.join(modules, 'rolldown'))) {
 
 const stamp = path.join(root, 'dist', '.built');
 const parts = [
+  'base',
   'src',
   'sql',
   'storage',

@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import * as errors from '../base/errors.ts';
+import * as errors from '../../base/errors.ts';
 import type * as Testing from '../testing/index.ts';
 import { cacheFileOf, runScript } from './cached-script.ts';
 import { packageRoot } from '../app/host/package.ts';

@@ -31,7 +31,7 @@ export async function buildScripts(dist, pageModuleIds) {
       export { createCluster } from '../testing/index.js';`,
     aliases: {},
     externals: {
-      [at('src/base/errors.js')]: SHARED_ERRORS,
+      [at('base/errors.js')]: SHARED_ERRORS,
       // These packages locate their native addons relative to their own files, so they cannot be bundled.
       'classic-level': 'classic-level',
       msgpackr: 'msgpackr',
@@ -43,7 +43,7 @@ export async function buildScripts(dist, pageModuleIds) {
   return {
     [at('src/app/host/process/node-process.js')]: `
       import { fileURLToPath } from 'node:url';
-      import * as errors from '../../../base/errors.js';
+      import * as errors from '../../../../base/errors.js';
       import { ensureCache, runScript } from '../../../bin/cached-script.js';
       const file = fileURLToPath(new URL('node.cjs', import.meta.url));
       ensureCache(file);

@@ -3,9 +3,9 @@
  * and the frames in flight are lost.
  */
 import { MemoryNetwork } from '../app/sim/memory-network.ts';
-import type { NetworkHandlers } from '../base/env/env.ts';
-import type { NodeId } from '../base/ids.ts';
-import { nodeId } from '../base/ids.ts';
+import type { NetworkHandlers } from '../../base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { nodeId } from '../../base/ids.ts';
 import type { Timeline } from './timeline.ts';
 
 export class ClusterNetwork extends MemoryNetwork {

@@ -4,9 +4,9 @@
  * copies no data. Faults take effect immediately, and `settle` waits until the nodes have reacted to them.
  */
 import { MemoryStores } from '../app/sim/memory-stores.ts';
-import { must } from '../base/assert.ts';
-import type { Random } from '../base/env/env.ts';
-import { nodeId } from '../base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { Random } from '../../base/env/env.ts';
+import { nodeId } from '../../base/ids.ts';
 import { DatabaseError } from './database-error.ts';
 import { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';

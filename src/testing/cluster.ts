@@ -3,8 +3,8 @@
  * and its forks. The nodes of a fork, or of a cluster that was reset, start lazily on first use. Cluster-wide
  * operations run one at a time, in call order.
  */
-import { EPOCH_UNIX_MS, TICKS_PER_MS, TS_MAX } from '../base/timestamp.ts';
-import type { Random } from '../base/env/env.ts';
+import { EPOCH_UNIX_MS, TICKS_PER_MS, TS_MAX } from '../../base/timestamp.ts';
+import type { Random } from '../../base/env/env.ts';
 import { checkGroups, checkNode, checkOptions, checkPort } from './checks.ts';
 import { millisecondsOf } from './duration.ts';
 import { EndpointPool } from './endpoint.ts';

@@ -2,7 +2,7 @@
  * The entry point for creating a test cluster. Its signature uses only the public types, so that users never compile
  * Quorate's internal types.
  */
-import { nodeRandom } from '../base/env/node/node-random.ts';
+import { nodeRandom } from '../../base/env/node/node-random.ts';
 import { checkOptions, checkPort, checkSize, formatValue } from './checks.ts';
 import { ClusterPool } from './cluster.ts';
 import { realMs, realWallMs } from './real-time.ts';

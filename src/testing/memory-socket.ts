@@ -1,5 +1,5 @@
 /** An in-memory client connection to a node. The node sees it as a `StreamSocket`, and the client as a `ClientSocket`. */
-import type { SocketHandlers, StreamSocket } from '../base/env/sockets.ts';
+import type { SocketHandlers, StreamSocket } from '../../base/env/sockets.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface ClientSocketHandlers {

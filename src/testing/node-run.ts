@@ -2,10 +2,10 @@
  * One incarnation of a node, from start to crash: the production node running on in-memory ports. It works on a copy of
  * the given storage, so any work that continues after the crash has no visible effect.
  */
-import { Counters } from '../base/counters.ts';
-import { nodeId } from '../base/ids.ts';
-import type { Env, Network, Random, Scheduler } from '../base/env/env.ts';
-import type { StreamSocket } from '../base/env/sockets.ts';
+import { Counters } from '../../base/counters.ts';
+import { nodeId } from '../../base/ids.ts';
+import type { Env, Network, Random, Scheduler } from '../../base/env/env.ts';
+import type { StreamSocket } from '../../base/env/sockets.ts';
 import type { NodeConfig, NodeSettings } from '../app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../app/node/config.ts';
 import { QuorateNode } from '../app/node/quorate-node.ts';

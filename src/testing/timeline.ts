@@ -12,7 +12,7 @@
  * - `virtual` stands still, and jumps from timer to timer while a statement waits.
  * - `driven` moves only on request, so a run depends only on the requests made.
  */
-import type { Clock, Timer } from '../base/env/env.ts';
+import type { Clock, Timer } from '../../base/env/env.ts';
 import {
   clearRealTimeout,
   yieldToEventLoop,

@@ -3,12 +3,12 @@
  * knows keys, values and timestamps but neither the cluster nor SQL. docs/internals/11-feeds-and-backups.md describes
  * it.
  */
-import type { BackupPorts, ObjectStore } from '../../src/base/env/object-store.ts';
-import type { ReserveMemory } from '../../src/base/kv/backups.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import type { ScratchFiles } from '../../src/base/scratch.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../src/base/timestamp.ts';
+import type { BackupPorts, ObjectStore } from '../../base/env/object-store.ts';
+import type { ReserveMemory } from '../../base/kv/backups.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../base/timestamp.ts';
 
 /** Readers do not depend on these sizes, so they may change between releases. */
 export interface BackupSizes {

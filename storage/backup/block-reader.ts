@@ -1,9 +1,9 @@
 /** Finds the blocks of a manifest that overlap some spans, and reads them. Each block is verified on its own. */
-import { must } from '../../src/base/assert.ts';
-import { ByteDecodeError, ByteReader } from '../../src/base/bytes.ts';
-import type { PackedRows } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import { ByteDecodeError, ByteReader } from '../../base/bytes.ts';
+import type { PackedRows } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile } from './archive.ts';
 import type { Version } from './blocks.ts';

@@ -8,13 +8,13 @@
  * A block of a segment is a sequence of versions in the order of key and timestamp: the key with its length, the
  * timestamp, and the value's length plus one followed by the value. The numbers are varints, and 0 marks a deletion.
  */
-import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../src/base/bytes.ts';
-import type { SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { PackedRows, sizeOfPart } from '../../src/base/packed-rows.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError } from '../../base/bytes.ts';
+import type { SpoolFormat } from '../../base/collections/sorted-spool.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { PackedRows, sizeOfPart } from '../../base/packed-rows.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 
 export interface Version {
   readonly key: Key;

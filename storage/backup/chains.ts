@@ -5,10 +5,10 @@
  * backup lies at or before it and no segment between the two is missing. Segments are numbered and named by their
  * start, so a listing shows the gaps, and only the last manifest before each gap has to be read.
  */
-import { must } from '../../src/base/assert.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX, maxTimestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX, maxTimestamp } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile } from './archive.ts';
 import type { ManifestFile } from './manifest.ts';

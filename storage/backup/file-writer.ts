@@ -5,14 +5,14 @@
  * Data files have names that no other writer uses. Each is read back and verified. The manifest is created last and
  * only if its name is free, so of two writers at most one commits.
  */
-import { must } from '../../src/base/assert.ts';
-import type { ReserveMemory } from '../../src/base/kv/backups.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter, prefixEnd } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import { must } from '../../base/assert.ts';
+import type { ReserveMemory } from '../../base/kv/backups.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { keyAfter, prefixEnd } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, bufferMeter, randomName, uninterruptible } from './archive.ts';
 import { checkFile } from './block-reader.ts';

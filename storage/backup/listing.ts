@@ -2,8 +2,8 @@
  * Lists the intervals to which a location can be restored. It leaves out the times whose manifests are damaged, or
  * whose data files are missing or have the wrong size. It reads no data, and needs no key.
  */
-import type { BackupError, BackupInterval, BackupListing } from '../../src/base/kv/backups.ts';
-import { maxTimestamp } from '../../src/base/timestamp.ts';
+import type { BackupError, BackupInterval, BackupListing } from '../../base/kv/backups.ts';
+import { maxTimestamp } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile } from './archive.ts';
 import type { Chain } from './chains.ts';

@@ -6,10 +6,10 @@
  * Every later format must begin with the same `{"format":N` and end with the same checksum, so that this release can
  * tell it from a damaged file.
  */
-import { BackupError } from '../../src/base/kv/backups.ts';
-import type { Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import type { Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, newerFormat } from './archive.ts';
 import { FileCipher, sha256, unwrapKey } from './encryption.ts';

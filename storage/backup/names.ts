@@ -12,7 +12,7 @@
  * CHAIN is `START-SOURCE-RANDOM`, where SOURCE identifies the cluster. Any other object, such as one of a nested
  * location, is ignored and never removed.
  */
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 
 export const MANIFESTS = 'manifests/';
 export const DATA = 'data/';

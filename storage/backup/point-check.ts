@@ -3,8 +3,8 @@
  * reads the manifests that the point needs, and confirms that their data files exist. It also _scrubs_ some data files,
  * which means that it reads them to verify their checksums. The next check continues where the scrub has stopped.
  */
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { maxTimestamp } from '../../src/base/timestamp.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { maxTimestamp } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, bufferMeter } from './archive.ts';
 import { allFiles, checkFile, sizeOfFile } from './block-reader.ts';

@@ -2,10 +2,10 @@
  * Chooses the chain and the time that a restore reads. It never substitutes another time for one that a missing file
  * makes unreachable, and never guesses between two clusters.
  */
-import { must } from '../../src/base/assert.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { maxTimestamp, minTimestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { maxTimestamp, minTimestamp } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { formatTime, noBackup } from './archive.ts';
 import type { Chain, Interval } from './chains.ts';

@@ -4,11 +4,11 @@
  * A backup expires only if a newer full backup passes its checksums. An expiry marker first hides the expired part of a
  * chain from readers. Then its manifests are removed, then its data, and an interrupted run is completed by the next.
  */
-import type { ReserveMemory } from '../../src/base/kv/backups.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX, addMs } from '../../src/base/timestamp.ts';
+import type { ReserveMemory } from '../../base/kv/backups.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX, addMs } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { bufferMeter } from './archive.ts';
 import { allFiles, checkFile, sizeOfFile } from './block-reader.ts';

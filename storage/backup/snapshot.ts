@@ -5,13 +5,13 @@
  * If the full backup turns out to be damaged, the read continues from the same key with the previous full backup and
  * the segments since then.
  */
-import { must } from '../../src/base/assert.ts';
-import { SortedSpool } from '../../src/base/collections/sorted-spool.ts';
-import type { PackedPart, PackedRows } from '../../src/base/packed-rows.ts';
-import { patchedParts, rowsOfPart } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, intersectSpans, keyAfter } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { SortedSpool } from '../../base/collections/sorted-spool.ts';
+import type { PackedPart, PackedRows } from '../../base/packed-rows.ts';
+import { patchedParts, rowsOfPart } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, intersectSpans, keyAfter } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile } from './archive.ts';
 import type { Block } from './block-reader.ts';

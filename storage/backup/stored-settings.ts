@@ -2,7 +2,7 @@
  * Reads the key and the retention with which a location was written. They are in the manifests, so they outlive a
  * cancelled job and apply to other clusters too.
  */
-import type { KeyOptions } from '../../src/base/kv/backups.ts';
+import type { KeyOptions } from '../../base/kv/backups.ts';
 import type { Archive } from './archive.ts';
 import type { Chain } from './chains.ts';
 import { isUnreadable, segmentFile } from './chains.ts';

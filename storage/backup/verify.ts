@@ -4,12 +4,12 @@
  * backup. That tests the change feed against an independent scan.
  */
 import { createHash } from 'node:crypto';
-import { must } from '../../src/base/assert.ts';
-import type { VerifyOptions, VerifyResult } from '../../src/base/kv/backups.ts';
-import { indexPrefixOf } from '../../src/base/kv/keyspace.ts';
-import type { PackedRows } from '../../src/base/packed-rows.ts';
-import type { Key } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, formatKey, prefixEnd, spanContains } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import type { VerifyOptions, VerifyResult } from '../../base/kv/backups.ts';
+import { indexPrefixOf } from '../../base/kv/keyspace.ts';
+import type { PackedRows } from '../../base/packed-rows.ts';
+import type { Key } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, formatKey, prefixEnd, spanContains } from '../../base/span.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, noBackup } from './archive.ts';
 import type { Block } from './block-reader.ts';

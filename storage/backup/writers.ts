@@ -1,11 +1,11 @@
 /** Writes full backups and segments, by cutting rows and versions into blocks. */
-import { assert, must } from '../../src/base/assert.ts';
-import { ByteWriter } from '../../src/base/bytes.ts';
-import type { ReserveMemory } from '../../src/base/kv/backups.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { allOf, packRows, sizeOfPart, unpacked } from '../../src/base/packed-rows.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { assert, must } from '../../base/assert.ts';
+import { ByteWriter } from '../../base/bytes.ts';
+import type { ReserveMemory } from '../../base/kv/backups.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { allOf, packRows, sizeOfPart, unpacked } from '../../base/packed-rows.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { bufferMeter } from './archive.ts';
 import type { Version } from './blocks.ts';

@@ -7,7 +7,7 @@
  * After that, an index of prefix checksums is built, and a slice costs O(log length). This works because CRCs are
  * linear: the CRC of a slice follows from the CRCs of two prefixes, as in zlib's `crc32_combine`.
  */
-import { lazy } from '../../src/base/lazy.ts';
+import { lazy } from '../../base/lazy.ts';
 import { POLYNOMIAL, crc32 } from './checksum.ts';
 
 const STEP = 256;

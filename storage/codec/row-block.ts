@@ -3,10 +3,10 @@
  * (write-chunk.ts), but a block has no header and no deletions. A slice of a chunk without deletions is therefore a
  * valid block. Corrupt input throws `ByteDecodeError`.
  */
-import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { PackedRows } from '../../src/base/packed-rows.ts';
-import type { Key } from '../../src/base/span.ts';
-import { copyWords, viewOf } from '../../src/base/words.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { PackedRows } from '../../base/packed-rows.ts';
+import type { Key } from '../../base/span.ts';
+import { copyWords, viewOf } from '../../base/words.ts';
 import { encodeWrite, isBelow } from './write-chunk.ts';
 
 interface BlockRow {

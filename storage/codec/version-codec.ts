@@ -6,11 +6,11 @@
  *   version  flags (bit 0: has a value, bit 1: same key as the previous version), [key], timestamp,
  *            attempt id, [value]
  */
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { AttemptId } from '../../src/base/ids.ts';
-import { ATTEMPT_ID_LENGTH } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { AttemptId } from '../../base/ids.ts';
+import { ATTEMPT_ID_LENGTH } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { VersionRecord } from '../mvcc/mvcc-types.ts';
 
 const HAS_VALUE = 1;

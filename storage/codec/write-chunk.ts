@@ -5,13 +5,13 @@
  *   chunk  count, last key, then the writes
  *   write  key, then 0 for a deletion, or the value's length plus one and the value
  */
-import { must } from '../../src/base/assert.ts';
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { sizeOfPart } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { keyAfter } from '../../src/base/span.ts';
-import { copyWords, viewOf } from '../../src/base/words.ts';
+import { must } from '../../base/assert.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { sizeOfPart } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { keyAfter } from '../../base/span.ts';
+import { copyWords, viewOf } from '../../base/words.ts';
 import type { MvccWrite } from '../mvcc/mvcc-types.ts';
 
 const INITIAL_BYTES = 64 << 10;

@@ -14,10 +14,10 @@
  * reported to `onDamage` before the caller sees the error. The exception is a single damaged entry that `scheduleRepair`
  * accepts for repair.
  */
-import { assert } from '../../src/base/assert.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import type { Disk } from '../../src/base/env/disk.ts';
-import { DiskError } from '../../src/base/env/disk.ts';
+import { assert } from '../../base/assert.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Disk } from '../../base/env/disk.ts';
+import { DiskError } from '../../base/env/disk.ts';
 import type {
   BatchOptions,
   Engine,

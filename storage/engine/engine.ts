@@ -16,7 +16,7 @@
  * `CheckedEngine` wraps the other implementations to provide the last two. An engine has no versions, transactions or
  * retries. It must not be used after a failed batch.
  */
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 
 export type EngineErrorCode =
   /** A checksum or the structure on disk is wrong. */

@@ -8,7 +8,7 @@
  * Memory use is two write buffers, the block cache, and about 1 MiB for each open cursor. Nothing is retried: after one
  * failed write LevelDB rejects all later writes, and the MVCC store above fails too.
  */
-import { asBuffer } from '../../src/base/bytes.ts';
+import { asBuffer } from '../../base/bytes.ts';
 import { ClassicLevel } from 'classic-level';
 import type {
   BatchOptions,

@@ -7,8 +7,8 @@
  *
  * LevelDB also silently skips damaged parts of its write-ahead log. `CheckedEngine` detects that.
  */
-import type { Disk } from '../../src/base/env/disk.ts';
-import type { Scheduler } from '../../src/base/env/env.ts';
+import type { Disk } from '../../base/env/disk.ts';
+import type { Scheduler } from '../../base/env/env.ts';
 import { EngineError } from './engine.ts';
 import { manifestName, tablesIn } from './manifest.ts';
 import { findDamage } from './table-file.ts';

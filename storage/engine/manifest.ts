@@ -5,7 +5,7 @@
  * The manifest uses LevelDB's log format: blocks of 32 KiB that contain record fragments, each with a checksum, a
  * length and a fragment type. A truncated record at the very end is an interrupted write and is ignored.
  */
-import { ByteReader } from '../../src/base/bytes.ts';
+import { ByteReader } from '../../base/bytes.ts';
 import { crc32c, unmaskCrc } from '../codec/checksum.ts';
 
 const BLOCK_BYTES = 32 << 10;

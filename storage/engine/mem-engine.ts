@@ -18,8 +18,8 @@ import {
   movePrevious,
   positionOf,
   SortedMap,
-} from '../../src/base/collections/sorted-map.ts';
-import type { SortedMapPosition, SortedMapState } from '../../src/base/collections/sorted-map.ts';
+} from '../../base/collections/sorted-map.ts';
+import type { SortedMapPosition, SortedMapState } from '../../base/collections/sorted-map.ts';
 
 export class MemEngine implements Engine {
   #map = new SortedMap<Buffer>();

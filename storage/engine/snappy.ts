@@ -2,7 +2,7 @@
  * Decompresses a Snappy block: the uncompressed length, followed by literals and back-references. Callers verify the
  * block's checksum first, so malformed input means a bug or an unknown format, and fails an assertion.
  */
-import { assert } from '../../src/base/assert.ts';
+import { assert } from '../../base/assert.ts';
 
 export function decompressSnappy(packed: Uint8Array): Buffer {
   let at = 0;

@@ -5,10 +5,10 @@
  *
  * If the file does not exist, the engine is empty or has format version 1. The manual lists the versions.
  */
-import type { Disk } from '../../src/base/env/disk.ts';
+import type { Disk } from '../../base/env/disk.ts';
 import { crc32Text } from '../codec/checksum.ts';
 import { EngineError } from './engine.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 
 /**
  * Every release marks the data as its own before it connects to a peer, and older releases then refuse it. So a member

@@ -7,8 +7,8 @@
  * Each block is followed by its compression type (1 byte) and its checksum (4 bytes). The two index blocks give the
  * position of every other block. Blocks must be contiguous, so that no byte of the file goes unchecked.
  */
-import { assert } from '../../src/base/assert.ts';
-import { ByteDecodeError, ByteReader } from '../../src/base/bytes.ts';
+import { assert } from '../../base/assert.ts';
+import { ByteDecodeError, ByteReader } from '../../base/bytes.ts';
 import { crc32c, unmaskCrc } from '../codec/checksum.ts';
 import { decompressSnappy } from './snappy.ts';
 

@@ -24,13 +24,13 @@
  * Escaping replaces 0x00 with 0x00 0xff. Together with the terminator, this makes the encoding prefix-free and
  * preserves key order.
  */
-import { assert } from '../../src/base/assert.ts';
-import { ATTEMPT_ID_LENGTH } from '../../src/base/ids.ts';
-import type { AttemptId, RangeId } from '../../src/base/ids.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { prefixSpan } from '../../src/base/span.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { assert } from '../../base/assert.ts';
+import { ATTEMPT_ID_LENGTH } from '../../base/ids.ts';
+import type { AttemptId, RangeId } from '../../base/ids.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { prefixSpan } from '../../base/span.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { VersionInfo } from './mvcc-types.ts';
 
 const HEAD = '\x01';

@@ -24,20 +24,20 @@
  * timestamps. See mvcc-key.ts for the layout, mvcc-checkpoint.ts and mvcc-install.ts for crash safety, and mvcc-scan.ts
  * for scans during writes.
  */
-import { assert, must } from '../../src/base/assert.ts';
-import type { BulkSizes } from '../../src/base/bulk-sizes.ts';
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import type { AttemptId, RangeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { DecodedColumns } from '../../src/base/packed-rows.ts';
-import { isBroken } from '../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { maxTimestamp, TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Scheduler } from '../../src/base/env/env.ts';
+import { assert, must } from '../../base/assert.ts';
+import type { BulkSizes } from '../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import type { AttemptId, RangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { DecodedColumns } from '../../base/packed-rows.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { reached } from '../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { maxTimestamp, TS_ZERO } from '../../base/timestamp.ts';
+import type { Scheduler } from '../../base/env/env.ts';
 import { ChunkWrites, chunkSpan } from '../codec/write-chunk.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
 import { ignoreDamagedEntry } from '../engine/engine.ts';

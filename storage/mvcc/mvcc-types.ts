@@ -1,8 +1,8 @@
 /** The argument, result and option types of `MvccStore`. */
-import type { AttemptId } from '../../src/base/ids.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { AttemptId } from '../../base/ids.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 
 /** A write of one row. A `null` value deletes the row. */
 export interface MvccWrite {

@@ -8,11 +8,11 @@
  * - Nothing is read before the Raft log has been replayed.
  * - Nothing is read below a GC threshold that garbage collection has used.
  */
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { AttemptId, RangeId } from '../../src/base/ids.ts';
-import type { DecodedColumns } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { AttemptId, RangeId } from '../../base/ids.ts';
+import type { DecodedColumns } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type {
   ApplyOptions,
   ChangePage,

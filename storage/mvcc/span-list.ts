@@ -2,8 +2,8 @@
  * A sorted set of items with disjoint spans, searchable by key. It uses two levels of short arrays, so that an
  * insertion or removal moves few elements. Its size is unbounded.
  */
-import { assert } from '../../src/base/assert.ts';
-import type { Key, Span } from '../../src/base/span.ts';
+import { assert } from '../../base/assert.ts';
+import type { Key, Span } from '../../base/span.ts';
 
 const BLOCK_MAX = 128;
 

@@ -5,7 +5,7 @@
  * A run may be in a later segment than its successor, because entries are copied forward out of old segments. The log
  * writer and recovery both update the index in record order.
  */
-import { assert, must } from '../../src/base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import type { Segment } from './segment.ts';
 
 interface Run {

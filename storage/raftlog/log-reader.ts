@@ -6,7 +6,7 @@
  * the index still points to the same location. A window that was read for an earlier entry may predate the record, so
  * it is read again first.
  */
-import type { RangeId } from '../../src/base/ids.ts';
+import type { RangeId } from '../../base/ids.ts';
 import type { EntryPlace, LogIndex } from './log-index.ts';
 import type { LogRecord } from './record.ts';
 import { RECORD_HEADER_BYTES, readRecord } from './record.ts';

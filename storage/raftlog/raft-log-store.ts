@@ -17,14 +17,14 @@
  * ceiling. It does not cache entries: recovery (recovery.ts) passes them to Raft at startup, and older ones are read
  * back from disk.
  */
-import { must } from '../../src/base/assert.ts';
-import { DurationHistogram } from '../../src/base/duration-histogram.ts';
-import { QuorateError } from '../../src/base/errors.ts';
-import type { RangeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
-import type { Disk } from '../../src/base/env/disk.ts';
-import type { Clock, Logger, Scheduler } from '../../src/base/env/env.ts';
+import { must } from '../../base/assert.ts';
+import { DurationHistogram } from '../../base/duration-histogram.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { RangeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
+import type { Disk } from '../../base/env/disk.ts';
+import type { Clock, Logger, Scheduler } from '../../base/env/env.ts';
 import { LogIndex } from './log-index.ts';
 import type { EntryPlace } from './log-index.ts';
 import { readEntries } from './log-reader.ts';

@@ -8,10 +8,10 @@
  * and determine its batch. The checksum is seeded with the segment number, so that old records in a recycled file do
  * not verify. A length of zero marks the end of a segment.
  */
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { RangeId } from '../../src/base/ids.ts';
-import { rangeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { RangeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { crc32 } from '../codec/checksum.ts';
 import type { ChecksumIndex } from '../codec/checksum-index.ts';
 import type { LogPosition } from './segment-header.ts';

@@ -17,11 +17,11 @@
  * then still serves the unwritten pages from its cache but considers them clean, so another sync would not write them.
  * For every earlier batch, the existence of a later batch or segment proves that its sync succeeded.
  */
-import type { RangeId } from '../../src/base/ids.ts';
-import { QuorateError } from '../../src/base/errors.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../src/base/timestamp.ts';
-import type { Disk } from '../../src/base/env/disk.ts';
+import type { RangeId } from '../../base/ids.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import type { Disk } from '../../base/env/disk.ts';
 import { ChecksumIndex } from '../codec/checksum-index.ts';
 import type { EntryPlace, LogIndex } from './log-index.ts';
 import { RangeBuilder } from './range-builder.ts';

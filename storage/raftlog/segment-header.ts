@@ -6,8 +6,8 @@
  * or foreign, and never just new. The start position lets recovery check that all earlier records are present, even if
  * this segment has no valid record.
  */
-import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { QuorateError } from '../../src/base/errors.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { crc32 } from '../codec/checksum.ts';
 
 /**

@@ -3,7 +3,7 @@
  * zeros. They are found by scanning backward and are not copied into the buffer, because page faults on untouched
  * memory would dominate the cost.
  */
-import type { DiskFile } from '../../src/base/env/disk.ts';
+import type { DiskFile } from '../../base/env/disk.ts';
 
 const PIECE_BYTES = 1 << 20;
 const ZEROS = Buffer.alloc(1 << 16);

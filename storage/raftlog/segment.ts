@@ -9,8 +9,8 @@
  * Segments are freed strictly oldest first, because a gap would look like lost records at the next start. A failure to
  * free a segment does not fail the log. That segment and all later ones then stay on disk.
  */
-import { assert, must } from '../../src/base/assert.ts';
-import type { Disk, DiskFile } from '../../src/base/env/disk.ts';
+import { assert, must } from '../../base/assert.ts';
+import type { Disk, DiskFile } from '../../base/env/disk.ts';
 import { RECORD_HEADER_BYTES } from './record.ts';
 import { SEGMENT_HEADER_BYTES, encodeSegmentHeader } from './segment-header.ts';
 import type { LogPosition } from './segment-header.ts';

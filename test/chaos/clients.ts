@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import pg from 'pg';
 import type { HistoryEvent, Operation } from '../../src/app/check/history.ts';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { ClusterNode, ProcessCluster } from '../support/process-cluster.ts';
 import type { Availability } from './availability.ts';
 

@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 
 /** Kills a node, damages one of its files and restarts it. Returns a description of what happened. */

@@ -3,7 +3,7 @@
  * and ranges it affected, and how long it lasts. Every round ends with all faults healed and all nodes running.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import type { ChaosClients } from './clients.ts';
 import { connect } from './clients.ts';

@@ -13,7 +13,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 import { Availability, quantile } from './availability.ts';

@@ -7,7 +7,7 @@
  * `--scenario growth` measures the throughput gained from two more nodes.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import { BankWorkload } from '../e2e/bank-workload.ts';
 import { Command } from '../support/command.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';

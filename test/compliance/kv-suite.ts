@@ -3,16 +3,16 @@
  * test double that the SQL tests use.
  */
 import { describe, expect, it } from 'vitest';
-import type { Key } from '../../src/base/span.ts';
-import { prefixSpan } from '../../src/base/span.ts';
-import type { KvClient, KvReads, LockOptions, SessionTxn } from '../../src/base/kv/kv-client.ts';
+import type { Key } from '../../base/span.ts';
+import { prefixSpan } from '../../base/span.ts';
+import type { KvClient, KvReads, LockOptions, SessionTxn } from '../../base/kv/kv-client.ts';
 import type {
   AdvisoryLockWait,
   KvAdvisoryLock,
   LockGroup,
-} from '../../src/base/kv/kv-advisory-lock.ts';
-import { SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+} from '../../base/kv/kv-advisory-lock.ts';
+import { SchemaMismatch } from '../../base/kv/kv-errors.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
 
 const WAIT: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 const NONE = undefined;

@@ -2,8 +2,8 @@
  * Runs the `KvClient` compliance suite on a simulated cluster and on `LocalKv`, the test double that the SQL tests use.
  */
 import { afterEach } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import { must } from '../../base/assert.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
 import { Setting } from '../sim/setting.ts';
 import { LocalKv } from '../support/local-kv.ts';
 import { kvSuite } from './kv-suite.ts';

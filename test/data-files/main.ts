@@ -6,7 +6,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import pg from 'pg';
 import { writeFormatted } from '../support/formatted-file.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { CATALOG_FILES } from './catalog-files.ts';
 import { rowsOf } from './data-file.ts';
 import { TEXT_FILES } from './text-files.ts';

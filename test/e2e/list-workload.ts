@@ -8,7 +8,7 @@ import { checkTransactions } from '../../src/app/check/check-history.ts';
 import type { Operation } from '../../src/app/check/history.ts';
 import { TransactionCollector } from '../../src/app/check/history.ts';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { sqlStateOf } from './bank-workload.ts';

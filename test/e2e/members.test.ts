@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { readConfig, saveConfig } from '../../src/app/host/directory/node-file.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { Command, nodesIn } from '../support/command.ts';

@@ -62,7 +62,7 @@ afterAll(() => fs.rmSync(dir, { recursive: true, force: true }));
 
 it('has the compiled program, and neither tests nor sources', () => {
   const compiled =
-    /^dist\/(src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
+    /^dist\/(base|src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
   const page = 'dist/src/app/console/page/';
   const data = /^dist\/(src|sql)\/.*\/data\/[a-z-]+\.json$/;
   const others = files.filter(

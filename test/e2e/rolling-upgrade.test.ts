@@ -8,7 +8,7 @@ import { afterEach, expect, it } from 'vitest';
 import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 
 /** The releases whose nodes can run in a cluster with this one. */
 const RELEASES = [

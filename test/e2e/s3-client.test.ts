@@ -11,7 +11,7 @@ import { issueAuthority, issueForNode } from '../../src/app/host/certificates/is
 import { isExempt } from '../../src/app/host/stores/http-routes.ts';
 import { NodeBackupPorts } from '../../src/app/host/stores/node-backup-ports.ts';
 import type { BackupSettings } from '../../src/app/node/config.ts';
-import type { ObjectStore } from '../../src/base/env/object-store.ts';
+import type { ObjectStore } from '../../base/env/object-store.ts';
 import { freePort } from '../support/free-ports.ts';
 import { MockS3, refuse, serve, startProxy } from '../support/mock-s3.ts';
 import { NEVER, WHOLE, put, textOf } from '../support/object-store-contract.ts';

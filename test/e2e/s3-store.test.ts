@@ -20,7 +20,7 @@ import {
 import { issueAuthority, issueForNode } from '../../src/app/host/certificates/issue-certificate.ts';
 import { NodeBackupPorts } from '../../src/app/host/stores/node-backup-ports.ts';
 import type { BackupSettings } from '../../src/app/node/config.ts';
-import type { ObjectStore } from '../../src/base/env/object-store.ts';
+import type { ObjectStore } from '../../base/env/object-store.ts';
 import { freePort } from '../support/free-ports.ts';
 import { MINIO_PASSWORD, MINIO_USER, Minio, wantsMinio } from '../support/minio.ts';
 import {

@@ -2,7 +2,7 @@
  * Generates random input for COPY FROM, with the quirks of real files: quotes, mixed line endings, escapes, and missing
  * or extra fields.
  */
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { Statement } from './generator.ts';
 
 const CSV_FIELDS = [

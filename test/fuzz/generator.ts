@@ -2,7 +2,7 @@
  * Generates random statements from the grammar. They are built as trees, so that a statement that exposes a difference
  * can be shrunk.
  */
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { copyData } from './copy-data.ts';
 import { GRAMMAR } from './grammar/grammar.ts';

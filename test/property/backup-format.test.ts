@@ -1,7 +1,7 @@
 /** Compares restores from random chains with a model, also after retention. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Key } from '../../src/base/span.ts';
+import type { Key } from '../../base/span.ts';
 import { BackupModel } from '../support/backup-model.ts';
 
 /** Long keys share a prefix that is longer than the bounds in a manifest. */

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ByteWriter } from '../../src/base/bytes.ts';
+import { ByteWriter } from '../../base/bytes.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import { decodeBinary, encodeBinary } from '../../sql/types/binary-format.ts';
 import { DEFAULT_FORMAT } from '../../sql/types/format-context.ts';

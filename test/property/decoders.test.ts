@@ -4,14 +4,14 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { QuorateError } from '../../src/base/errors.ts';
-import { nodeId, rangeId } from '../../src/base/ids.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { nodeId, rangeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { issueAuthority } from '../../src/app/host/certificates/issue-certificate.ts';
 import { parseConnectionString } from '../../src/app/client/connection-string.ts';
-import type { Network, NetworkHandlers } from '../../src/base/env/env.ts';
-import { certificatesIn } from '../../src/base/env/node/net/certificate-files.ts';
-import { FrameSplitter } from '../../src/base/env/node/peers/frame-splitter.ts';
+import type { Network, NetworkHandlers } from '../../base/env/env.ts';
+import { certificatesIn } from '../../base/env/node/net/certificate-files.ts';
+import { FrameSplitter } from '../../base/env/node/peers/frame-splitter.ts';
 import {
   HELLO_BYTES_MAX,
   decodeHello,
@@ -19,7 +19,7 @@ import {
   encodeHello,
   encodeRefusal,
   helloProblem,
-} from '../../src/base/env/node/peers/peer-hello.ts';
+} from '../../base/env/node/peers/peer-hello.ts';
 import { SimSwitch } from '../../src/app/sim/switch.ts';
 import { SimClock, SimProcess, SimWorld } from '../../src/app/sim/world.ts';
 import { Transport } from '../../cluster/transport/transport.ts';

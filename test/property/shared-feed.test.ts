@@ -1,12 +1,12 @@
 /** Subscribers of a shared feed get exactly the changes of their spans, however they fall behind. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { ChangeSource, KeyedChange } from '../../src/base/kv/shared-feed/change-source.ts';
-import { SharedFeed } from '../../src/base/kv/shared-feed/shared-feed.ts';
-import type { Subscription } from '../../src/base/kv/shared-feed/subscription.ts';
-import { key, pointSpan, spanContains, type Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { ChangeSource, KeyedChange } from '../../base/kv/shared-feed/change-source.ts';
+import { SharedFeed } from '../../base/kv/shared-feed/shared-feed.ts';
+import type { Subscription } from '../../base/kv/shared-feed/subscription.ts';
+import { key, pointSpan, spanContains, type Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { VirtualTime } from '../support/sql-harness.ts';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'].map(key);

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MemoryScratch } from '../../src/app/sim/memory-scratch.ts';
-import { SortedSpool, type SpoolFormat } from '../../src/base/collections/sorted-spool.ts';
-import { KEY_MAX, type Key } from '../../src/base/span.ts';
+import { SortedSpool, type SpoolFormat } from '../../base/collections/sorted-spool.ts';
+import { KEY_MAX, type Key } from '../../base/span.ts';
 
 const KEYS: SpoolFormat<Key> = {
   keyOf: (key) => key,

@@ -7,12 +7,12 @@ import {
   decodeTransferredLocks,
   encodeTransferredLocks,
 } from '../../cluster/replica/transferred-locks.ts';
-import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import type { TxnId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import { ROW_END, indexPrefix } from '../../src/base/kv/keyspace.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
-import { excludes } from '../../src/base/kv/lock-strength.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import { ROW_END, indexPrefix } from '../../base/kv/keyspace.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import { excludes } from '../../base/kv/lock-strength.ts';
 
 const TXNS = ['a', 'b', 'c', 'd'] as TxnId[];
 /** The transactions that request span locks. */

@@ -2,7 +2,7 @@
 import { serialize } from 'pg-protocol';
 import type { EtcdApi, EtcdCall, LeaderResponse, LeaseId } from '../../src/app/etcd/etcd-api.ts';
 import type { EtcdServices } from '../../src/app/etcd/services/etcd-services.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { bytes, modifiedAt, put, range, remove, watching } from '../support/etcd-requests.ts';
 import type { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { Received, ROOT, WatchClient } from './etcd-setting.ts';

@@ -5,7 +5,7 @@
  */
 import { expect, it } from 'vitest';
 import { coordScript } from '../../sql/session/coord/all-functions.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { ACCESS_CALLS, type Right, type Scene } from './access-calls.ts';
 import { callBy, EtcdSetting } from './etcd-setting.ts';

@@ -3,9 +3,9 @@
  * believe that they hold the same exclusive lock.
  */
 import { describe, expect, it, vi } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { KvAdvisoryLock } from '../../src/base/kv/kv-advisory-lock.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { must } from '../../base/assert.ts';
+import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import { Setting } from './setting.ts';
 
 const NAME = '\x01advisory';

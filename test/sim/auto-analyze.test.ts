@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { readAllMaintenance } from '../../sql/statistics/table-maintenance.ts';
-import { assert, must } from '../../src/base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import { Setting } from './setting.ts';
 
 /**

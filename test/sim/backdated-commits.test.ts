@@ -3,7 +3,7 @@
  * below the producer, unless something has seen the new job together with the worker's old rows.
  */
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { THINK_MIN_MS, simulate } from '../../src/app/sim/simulation.ts';
 import { tallies } from '../../src/app/sim/workloads/tallies.ts';

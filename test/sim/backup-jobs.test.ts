@@ -1,12 +1,12 @@
 /** Runs backup jobs on a simulated cluster: takeovers, failures of the store, and lost protections. */
 import { expect, it, vi } from 'vitest';
 import type { NodeSettings } from '../../src/app/node/config.ts';
-import { must } from '../../src/base/assert.ts';
-import { BackupError } from '../../src/base/kv/backups.ts';
-import type { BackupJobStatus } from '../../src/base/kv/backups.ts';
-import { RECOVERY_KEY } from '../../src/base/kv/keyspace.ts';
-import type { Protection } from '../../src/base/kv/protections.ts';
-import { TICKS_PER_MS } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { BackupError } from '../../base/kv/backups.ts';
+import type { BackupJobStatus } from '../../base/kv/backups.ts';
+import { RECOVERY_KEY } from '../../base/kv/keyspace.ts';
+import type { Protection } from '../../base/kv/protections.ts';
+import { TICKS_PER_MS } from '../../base/timestamp.ts';
 import { Setting } from './setting.ts';
 
 const { signal } = new AbortController();

@@ -1,6 +1,6 @@
 /** TXN-14: two committing transactions that have each read what the other writes must not wait for each other. */
 import { describe, expect, it } from 'vitest';
-import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';

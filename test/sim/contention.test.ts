@@ -1,6 +1,6 @@
 /** Tests sessions whose transactions repeatedly abort with serialization conflicts, in a three-node cluster. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { DEFER_NEVER } from '../../src/app/node/config.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

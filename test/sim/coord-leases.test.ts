@@ -2,10 +2,10 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ClusterTxn } from '../../cluster/gateway/cluster-txn.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
-import { must } from '../../src/base/assert.ts';
-import { nodeId, type RangeId } from '../../src/base/ids.ts';
-import { tableIdOf } from '../../src/base/kv/keyspace.ts';
-import { LeaderChange } from '../../src/base/kv/kv-errors.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId, type RangeId } from '../../base/ids.ts';
+import { tableIdOf } from '../../base/kv/keyspace.ts';
+import { LeaderChange } from '../../base/kv/kv-errors.ts';
 import { CoordSetting, SUPERUSER } from './coord-setting.ts';
 
 const MEMBERS = `CREATE TABLE members (n int PRIMARY KEY, lease bigint REFERENCES coord.leases ON DELETE CASCADE);`;

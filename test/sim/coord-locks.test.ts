@@ -1,7 +1,7 @@
 /** Checks the queues of `coord.lock`: their order, their cost, and every way in which a wait can end. */
 import { describe, expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { CoordSetting, SUPERUSER, type Asker } from './coord-setting.ts';
 
 const QUEUE = 'SELECT lease FROM coord.lock_queue ORDER BY ticket';

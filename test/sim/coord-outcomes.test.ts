@@ -1,7 +1,7 @@
 /** Tests counters and named transactions in a cluster: under contention, with lost replies and with a dead gateway. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -1,5 +1,5 @@
 /** A test fixture: a simulated cluster with the coord extension, whose nodes expire leases. */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { DatabaseLeases } from '../../sql/coord/leases/database-leases.ts';
 import { BOOTSTRAP } from '../../sql/catalog/roles/roles-descriptor.ts';
 import { FIRST_DATABASE } from '../../sql/functions/system/databases.ts';

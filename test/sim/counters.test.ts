@@ -1,15 +1,15 @@
 /** Checks that the nodes' counters match the work that they did. */
 import { describe, expect, it } from 'vitest';
-import { watchProcess } from '../../src/base/env/node/process-usage.ts';
-import { must } from '../../src/base/assert.ts';
-import { descriptionOf } from '../../src/base/counter-descriptions.ts';
-import type { Key } from '../../src/base/span.ts';
-import { KEY_MAX } from '../../src/base/span.ts';
-import type { KvClient, KvTxn } from '../../src/base/kv/kv-client.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+import { watchProcess } from '../../base/env/node/process-usage.ts';
+import { must } from '../../base/assert.ts';
+import { descriptionOf } from '../../base/counter-descriptions.ts';
+import type { Key } from '../../base/span.ts';
+import { KEY_MAX } from '../../base/span.ts';
+import type { KvClient, KvTxn } from '../../base/kv/kv-client.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 

@@ -1,8 +1,8 @@
 /** RANGE-5: a replica with a corrupted stored value is rebuilt from the others. Also tests interrupted snapshots. */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import { spanContains } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
+import { spanContains } from '../../base/span.ts';
 import { damagedKeys, flipStored } from '../../src/app/sim/value-flips.ts';
 import type { EngineEntry } from '../../storage/engine/engine.ts';
 import { readEntries } from '../../storage/engine/read-entries.ts';

@@ -5,7 +5,7 @@ import { RangeNames } from '../../src/app/console/range-names.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
-import { assert, must } from '../../src/base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 
 async function start() {
   const world = new SimWorld(1);

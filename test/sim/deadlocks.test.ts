@@ -4,8 +4,8 @@
  */
 import { describe, expect, it, vi } from 'vitest';
 import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
-import { must } from '../../src/base/assert.ts';
-import type { NodeId, TxnId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId, TxnId } from '../../base/ids.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

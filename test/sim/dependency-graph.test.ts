@@ -3,8 +3,8 @@ import { expect, it, vi } from 'vitest';
 import { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
 import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
 import { encodeSchemaVersion } from '../../sql/catalog/store/schema-version.ts';
-import { must } from '../../src/base/assert.ts';
-import { SINCE } from '../../src/base/version.ts';
+import { must } from '../../base/assert.ts';
+import { SINCE } from '../../base/version.ts';
 import { deleteAll, editCatalog, removeDependencyGraph } from '../support/older-catalog.ts';
 import { Setting } from './setting.ts';
 

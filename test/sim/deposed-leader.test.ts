@@ -3,8 +3,8 @@
  * no stale reads during that time.
  */
 import { expect, it } from 'vitest';
-import { nodeId } from '../../src/base/ids.ts';
-import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import { nodeId } from '../../base/ids.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

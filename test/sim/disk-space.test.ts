@@ -5,9 +5,9 @@
 import { describe, expect, it } from 'vitest';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { GARBAGE_SPAN } from '../../sql/catalog/store/catalog-keys.ts';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

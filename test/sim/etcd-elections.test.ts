@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Headed, LeaderResponse, LeaseWithTtl } from '../../src/app/etcd/etcd-api.ts';
 import { Candidates } from '../../src/app/etcd/services/candidates.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { bytes, pairOf, put, range, textOf, watching } from '../support/etcd-requests.ts';
 import { callBy, EtcdSetting, Received, ROOT } from './etcd-setting.ts';
 

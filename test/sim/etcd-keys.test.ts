@@ -1,8 +1,8 @@
 /** etcd's KV service on a simulated cluster. test/e2e/etcd-comparison.test.ts compares its answers with etcd's. */
 import { describe, expect, it } from 'vitest';
 import type { RequestOp } from '../../sql/coord/keys/key-requests.ts';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
 import { modifiedAt, pairOf, put, range, remove, watching } from '../support/etcd-requests.ts';
 import { LOCK_WAIT_MS } from '../../sql/coord/keys/revision-row.ts';
 import { callBy, EtcdSetting, ROOT } from './etcd-setting.ts';

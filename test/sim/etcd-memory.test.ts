@@ -6,7 +6,7 @@ import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type { EtcdCall, LeaderResponse } from '../../src/app/etcd/etcd-api.ts';
 import type { EtcdServices } from '../../src/app/etcd/services/etcd-services.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { bytes, put, range, remove, textOf, watching } from '../support/etcd-requests.ts';
 import { callBy, EtcdSetting, Received, ROOT, WatchClient } from './etcd-setting.ts';
 

@@ -13,7 +13,7 @@ import type {
 } from '../../src/app/etcd/etcd-api.ts';
 import { EtcdServices } from '../../src/app/etcd/services/etcd-services.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { pairOf, put, range, textOf } from '../support/etcd-requests.ts';
 import { Setting } from './setting.ts';
 

@@ -1,7 +1,7 @@
 /** etcd's Watch service on a simulated cluster, with a test for each mistake that etcd or kine once shipped. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
 import { put, range, remove, watching } from '../support/etcd-requests.ts';
 import { EtcdSetting, ROOT, WatchClient } from './etcd-setting.ts';
 

@@ -1,7 +1,7 @@
 /** Tests `pg_export_snapshot()` and SET TRANSACTION SNAPSHOT between sessions on different nodes. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
 import { Setting } from './setting.ts';
 
 const BEGIN = 'BEGIN ISOLATION LEVEL REPEATABLE READ';

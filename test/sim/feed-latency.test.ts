@@ -1,8 +1,8 @@
 /** Checks, in virtual time, how soon a change feed delivers: on demand, and after the loss of a leader. */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import type { KvFeed } from '../../src/base/kv/kv-feed.ts';
+import { must } from '../../base/assert.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import type { KvFeed } from '../../base/kv/kv-feed.ts';
 import { Setting } from './setting.ts';
 
 const ROWS = 12;

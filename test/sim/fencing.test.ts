@@ -1,7 +1,7 @@
 /** Fencing on a cluster (COORD-3). The lock and the fenced table are in different ranges. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -3,8 +3,8 @@
  * from memory.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import { must } from '../../base/assert.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 

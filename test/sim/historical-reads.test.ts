@@ -3,8 +3,8 @@
  * timestamps allow.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
 import { Setting } from './setting.ts';
 
 const PAST = 'AS OF SYSTEM TIME follower_read_timestamp()';

@@ -1,7 +1,7 @@
 /** Tests CREATE INDEX on a large table, which is backfilled while other sessions write to the table. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import { assert, must } from '../../src/base/assert.ts';
-import type { Probe } from '../../src/base/sim-hooks/probe.ts';
+import { assert, must } from '../../base/assert.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
 import { DEFER_NEVER } from '../../src/app/node/config.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';

@@ -1,6 +1,6 @@
 /** Tests that join values narrow a read (TXN-20), and that they never hide a change of its result. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -1,6 +1,6 @@
 /** Tests the Raft entries of a large transaction, which take a long time to send and to apply. */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import { Setting } from './setting.ts';
 

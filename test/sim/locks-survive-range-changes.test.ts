@@ -3,7 +3,7 @@
  * them a crash aborts.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 import type { Client } from './setting.ts';
 

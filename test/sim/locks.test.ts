@@ -1,12 +1,12 @@
 /** Tests transactions that wait for a row lock while nodes fail and network links are cut. */
 import { SILENT_MS } from '../../cluster/transport/peer-monitor.ts';
 import { describe, expect, it } from 'vitest';
-import { nodeId, rangeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { KvTxn } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+import { nodeId, rangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Key } from '../../base/span.ts';
+import type { KvTxn } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 

@@ -3,14 +3,14 @@
  * lost (ADR 0018).
  */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import { TS_ZERO } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
 import type { DiskCopy } from '../../src/app/sim/cluster.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 import { Setting } from './setting.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 
 async function untilReady({ world, cluster }: Setting, ...ids: number[]): Promise<boolean> {
   return world.run(60_000, () => ids.every((id) => cluster.at(id).node?.isReady === true));

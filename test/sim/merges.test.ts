@@ -1,9 +1,9 @@
 /** Checks that a merge of two ranges either completes or has no effect (RANGE-3), whichever node fails during it. */
 import { describe, expect, it } from 'vitest';
 import { LedRange } from '../../cluster/membership/led-range.ts';
-import { must } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { nodeId } from '../../base/ids.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 

@@ -1,7 +1,7 @@
 /** Checks that a cluster keeps serving as long as any majority of its members is up. */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+import { must } from '../../base/assert.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import { Setting } from './setting.ts';
 
 it.each([[[1, 2, 3]], [[5, 6, 7]], [[1, 4, 7]]])(

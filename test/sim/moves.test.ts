@@ -1,9 +1,9 @@
 /** Tests nodes that join and leave, and replicas that move between them, under transactions and faults. */
 import { describe, expect, it } from 'vitest';
-import { nodeId } from '../../src/base/ids.ts';
-import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
-import type { Probe } from '../../src/base/sim-hooks/probe.ts';
-import { addMs } from '../../src/base/timestamp.ts';
+import { nodeId } from '../../base/ids.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
+import { addMs } from '../../base/timestamp.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';

@@ -9,8 +9,8 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import { must } from '../../base/assert.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import type { Fault } from '../../src/app/sim/faults.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';

@@ -3,7 +3,7 @@
  * order.
  */
 import { describe, expect, it, vi } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting } from './setting.ts';
 import type { Client } from './setting.ts';

@@ -2,10 +2,10 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { RangeSender } from '../../cluster/gateway/routing/range-sender.ts';
 import { HORIZON_MS } from '../../cluster/replica/range-state.ts';
-import { must } from '../../src/base/assert.ts';
-import { attemptTime } from '../../src/base/ids.ts';
-import type { Probe } from '../../src/base/sim-hooks/probe.ts';
-import { addMs } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { attemptTime } from '../../base/ids.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
+import { addMs } from '../../base/timestamp.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 

@@ -1,6 +1,6 @@
 /** Checks that ranges are split, merged and moved automatically. */
 import { expect, it, vi } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';

@@ -5,11 +5,11 @@ import { diagnose } from '../../src/app/admin/diagnose.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { metricsOf } from '../../src/app/node/metrics.ts';
 import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import { TABLES_SPAN, tableSpan } from '../../src/base/kv/keyspace.ts';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
+import { TABLES_SPAN, tableSpan } from '../../base/kv/keyspace.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import { Setting } from './setting.ts';
 
 const MIB = 2 ** 20;

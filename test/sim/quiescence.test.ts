@@ -3,8 +3,8 @@
  * needed.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
 import { NodeReporter } from '../../src/app/console/node-report.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import type { QuorateNode } from '../../src/app/node/quorate-node.ts';

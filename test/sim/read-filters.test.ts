@@ -1,6 +1,6 @@
 /** Tests validation against read filters (TXN-20) with random queries, and on concurrent clients of a cluster. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -7,10 +7,10 @@ import { RangeDirectory } from '../../cluster/gateway/routing/range-directory.ts
 import type { RangeDescriptor } from '../../cluster/protocol/range-descriptor.ts';
 import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
 import { FrameWindow } from '../../cluster/transport/frame-window.ts';
-import { must } from '../../src/base/assert.ts';
-import { makeAttemptId, nodeId, rangeId } from '../../src/base/ids.ts';
-import type { Probe } from '../../src/base/sim-hooks/probe.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../base/ids.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../base/span.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';
 import { ReplicaBench } from '../support/replica-bench.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';

@@ -1,6 +1,6 @@
 /** Tests the replay of a transaction block (TXN-21) on a cluster: commit attempts, row locks and deferred updates. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Setting } from './setting.ts';

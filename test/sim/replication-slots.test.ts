@@ -5,10 +5,10 @@ import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.
 import { formatLsn, parseLsn } from '../../sql/replication/lsn.ts';
 import { SlotStore } from '../../sql/replication/slots/slot-store.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
-import { must } from '../../src/base/assert.ts';
-import { nodeId } from '../../src/base/ids.ts';
-import { RECOVERY_KEY } from '../../src/base/kv/keyspace.ts';
-import { runTransaction } from '../../src/base/kv/run-transaction.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId } from '../../base/ids.ts';
+import { RECOVERY_KEY } from '../../base/kv/keyspace.ts';
+import { runTransaction } from '../../base/kv/run-transaction.ts';
 import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { Setting } from './setting.ts';
 

@@ -1,6 +1,6 @@
 /** TXN-22: tests which reads learn to take reservations, what waits for them, and how those waits end. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -3,9 +3,9 @@
  * split.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { Key } from '../../src/base/span.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+import { must } from '../../base/assert.ts';
+import type { Key } from '../../base/span.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 

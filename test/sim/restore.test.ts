@@ -4,9 +4,9 @@ import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.
 import { Planner } from '../../sql/plan/planner.ts';
 import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
-import { must } from '../../src/base/assert.ts';
-import { bulkSizes } from '../../src/base/bulk-sizes.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
+import { must } from '../../base/assert.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import type { HistoryOptions } from '../support/local-backups.ts';
 import { backupsOf } from '../support/local-backups.ts';
 import { linesOf, makeHarness } from '../support/sql-harness.ts';

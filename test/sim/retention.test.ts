@@ -2,11 +2,11 @@
  * Checks that MVCC garbage collection removes old versions once no transaction can read them, and removes nothing else.
  */
 import { describe, expect, it } from 'vitest';
-import type { Key } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import type { KvTxn } from '../../src/base/kv/kv-client.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
+import type { Key } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { KvTxn } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 

@@ -1,7 +1,7 @@
 /** Tests RETURNING, the clock, triggers and `statement_timeout` in statements that run at the leader of their row. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import type { NodeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Client } from './setting.ts';

@@ -1,6 +1,6 @@
 /** Tests single-row statements that run at the leader of their row, through SQL sessions on a three-node cluster. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { BoundStatement, Session } from '../../sql/session/session-api.ts';

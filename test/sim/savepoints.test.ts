@@ -1,6 +1,6 @@
 /** Tests which locks a rollback to a savepoint releases in a cluster, both at the leader's node and at another node. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

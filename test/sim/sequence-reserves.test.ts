@@ -3,8 +3,8 @@
  * observe the reserve.
  */
 import { beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { nodeId, rangeId } from '../../src/base/ids.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId, rangeId } from '../../base/ids.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -2,7 +2,7 @@
  * A test fixture: a simulated cluster, with three nodes by default, and helpers to run SQL sessions and read node
  * counters.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';

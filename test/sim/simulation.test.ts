@@ -1,7 +1,7 @@
 /** Runs the simulator with selected workloads and fixed seeds. No checker may find a violation. */
 import { describe, expect, it } from 'vitest';
-import type { Probe } from '../../src/base/sim-hooks/probe.ts';
-import { PROBES } from '../../src/base/sim-hooks/probe.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
+import { PROBES } from '../../base/sim-hooks/probe.ts';
 import { RESHAPES } from '../../src/app/sim/reshaper.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';

@@ -2,7 +2,7 @@
  * Tests a job queue from which many workers take jobs with SKIP LOCKED, both at the leader's node and at other nodes.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 

@@ -2,9 +2,9 @@
 import { expect, it, vi } from 'vitest';
 import { RangeState } from '../../cluster/replica/range-state.ts';
 import { checkpointedIndexes } from '../../cluster/store/checkpoints.ts';
-import { must } from '../../src/base/assert.ts';
-import { nodeId, rangeId } from '../../src/base/ids.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { nodeId, rangeId } from '../../base/ids.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
 import { historySpan } from '../../storage/mvcc/mvcc-key.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import { RIGHT, Reshaping } from './reshaping.ts';

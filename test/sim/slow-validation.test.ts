@@ -3,7 +3,7 @@
  * of that.
  */
 import { expect, it, vi } from 'vitest';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
 

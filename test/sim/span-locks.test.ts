@@ -3,7 +3,7 @@
  * row locks do.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';

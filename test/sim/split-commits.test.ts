@@ -1,10 +1,10 @@
 /** Tests commits that race with a range split. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { RangeDirectory } from '../../cluster/gateway/routing/range-directory.ts';
-import { must } from '../../src/base/assert.ts';
-import { makeAttemptId, nodeId } from '../../src/base/ids.ts';
-import type { Key } from '../../src/base/span.ts';
-import { KEY_MAX } from '../../src/base/span.ts';
+import { must } from '../../base/assert.ts';
+import { makeAttemptId, nodeId } from '../../base/ids.ts';
+import type { Key } from '../../base/span.ts';
+import { KEY_MAX } from '../../base/span.ts';
 import { encodeChunk } from '../../storage/codec/write-chunk.ts';
 import { Setting } from './setting.ts';
 

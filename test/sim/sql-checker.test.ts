@@ -1,6 +1,6 @@
 /** Runs the SQL checker in the simulator on fixed seeds, and shows that it detects broken rules. */
 import { describe, expect, it } from 'vitest';
-import type { Rule } from '../../src/base/sim-hooks/mutant.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { Coverage, MECHANISMS } from '../sql-checker/coverage.ts';
 import { THEMES } from '../sql-checker/generator.ts';
 import { checkSimulated } from '../sql-checker/simulated.ts';

@@ -1,6 +1,6 @@
 /** Tests a Raft snapshot of a range that contains staged parts of a large transaction. */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { ReplicaChecker } from '../../src/app/sim/checkers.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

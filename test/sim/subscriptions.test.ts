@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { SUBSCRIPTIONS_SPAN } from '../../sql/catalog/store/catalog-keys.ts';
 import { rowsIn } from '../../sql/catalog/store/txn-catalog.ts';
-import { must } from '../../src/base/assert.ts';
-import { runTransaction } from '../../src/base/kv/run-transaction.ts';
-import { run } from '../../src/base/steps.ts';
+import { must } from '../../base/assert.ts';
+import { runTransaction } from '../../base/kv/run-transaction.ts';
+import { run } from '../../base/steps.ts';
 import { Setting } from './setting.ts';
 
 const TABLE = 'CREATE TABLE t (id int PRIMARY KEY)';

@@ -1,7 +1,7 @@
 /** Checks `coord.watch`, `coord.revision` and compare-and-swap on `row_revision` on a simulated cluster. */
 import { expect, it } from 'vitest';
 import type { NodeSettings } from '../../src/app/node/config.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { Setting, type Client } from './setting.ts';
 
 /** Starts a cluster with a table in two ranges of its own. */

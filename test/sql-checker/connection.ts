@@ -5,8 +5,8 @@
 import { serialize } from 'pg-protocol';
 import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js';
 import { Parser } from 'pg-protocol/dist/parser.js';
-import type { DialedSocket, Dialer } from '../../src/base/env/dialer.ts';
-import type { Scheduler } from '../../src/base/env/env.ts';
+import type { DialedSocket, Dialer } from '../../base/env/dialer.ts';
+import type { Scheduler } from '../../base/env/env.ts';
 
 export interface Endpoint {
   readonly dialer: Dialer;

@@ -1,7 +1,7 @@
 /** Counts what the rounds really exercised. A checker that passes without using a mechanism says nothing about it. */
-import type { Counters } from '../../src/base/counters.ts';
-import type { Probe } from '../../src/base/sim-hooks/probe.ts';
-import { PROBES } from '../../src/base/sim-hooks/probe.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
+import { PROBES } from '../../base/sim-hooks/probe.ts';
 import { THEMES } from './generator.ts';
 import { transactionsOf } from './history.ts';
 import type { Recording } from './player.ts';

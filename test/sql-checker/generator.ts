@@ -2,7 +2,7 @@
  * Draws rounds. A series of rounds uses one theme, a few of its moves and a few message forms (swarm testing). The same
  * statements then recur, so they conflict often, and the nodes cache their plans and learn their reads.
  */
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { Form, Message, Program, Round, SessionScript, Statement } from './script.ts';
 import { control } from './script.ts';
 import { SKIPPED } from './skipped-rows.ts';

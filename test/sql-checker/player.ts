@@ -1,6 +1,6 @@
 /** Plays rounds against the system under test, and records everything that the clients send and receive. */
 import { serialize } from 'pg-protocol';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 import type { Endpoint, Reply } from './connection.ts';
 import { Connection, errorOf, isSuccess } from './connection.ts';
 import type { Fixture, Form, Message, Program, Round, SessionScript, Statement } from './script.ts';

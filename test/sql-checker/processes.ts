@@ -3,8 +3,8 @@
  * their timing, so a failure may need several runs to recur.
  */
 import { seededRandom } from '../../src/app/sim/world.ts';
-import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
-import { tcpDialer } from '../../src/base/env/node/net/tcp-dialer.ts';
+import { nodeScheduler } from '../../base/env/node/node-scheduler.ts';
+import { tcpDialer } from '../../base/env/node/net/tcp-dialer.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { RealPostgres, SUPERUSER } from '../support/real-postgres.ts';
 import type { Endpoint } from './connection.ts';

@@ -1,11 +1,11 @@
 /** A history of versions that tests write as backups, and that predicts what a restore returns. */
 import { MemoryScratch } from '../../src/app/sim/memory-scratch.ts';
 import { MemoryStores } from '../../src/app/sim/memory-stores.ts';
-import { must } from '../../src/base/assert.ts';
-import { allOf, packRows, unpacked } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, spanContains } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { must } from '../../base/assert.ts';
+import { allOf, packRows, unpacked } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { Archive } from '../../storage/backup/archive.ts';
 import type { Version } from '../../storage/backup/blocks.ts';
 import { listChains } from '../../storage/backup/chains.ts';

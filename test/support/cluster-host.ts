@@ -2,7 +2,7 @@
  * Runs golden SQL scripts on production nodes in a simulated three-node cluster with virtual time. Sessions see a wall
  * clock that only `advance` moves, so a script's output does not depend on how long its statements take.
  */
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';

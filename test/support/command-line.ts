@@ -1,7 +1,7 @@
 /** Runs the `quorate` command line in the test's own process. */
 import process from 'node:process';
 import { vi } from 'vitest';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from '../../src/bin/cli/command-line.ts';
 import { parseFlags } from '../../src/bin/cli/flag-parser.ts';
 import type { StartFlags } from '../../src/bin/cli/server-commands.ts';

@@ -2,7 +2,7 @@
  * Generates random requests for etcd's API, in the form that protobufjs takes. A revision is an ordinal: 1 is the empty
  * store, and each write adds one, as in etcd.
  */
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 
 export type Message = Record<string, unknown>;
 

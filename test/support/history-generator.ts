@@ -4,7 +4,7 @@
  * something that a client observed.
  */
 import type { HistoryEvent, Operation, Scalar } from '../../src/app/check/history.ts';
-import type { Random } from '../../src/base/env/env.ts';
+import type { Random } from '../../base/env/env.ts';
 
 export interface Shape {
   readonly kind: 'list' | 'register';

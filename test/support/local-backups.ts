@@ -2,13 +2,13 @@
  * Backups for tests of RESTORE on `LocalKv`. That store keeps all versions, so its history serves as a continuous
  * backup, whatever location a statement names.
  */
-import type { BackupCursor, Backups } from '../../src/base/kv/backups.ts';
-import type { KvRow } from '../../src/base/kv/kv-client.ts';
-import type { PackedRows } from '../../src/base/packed-rows.ts';
-import { packRows } from '../../src/base/packed-rows.ts';
-import type { Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import type { BackupCursor, Backups } from '../../base/kv/backups.ts';
+import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { PackedRows } from '../../base/packed-rows.ts';
+import { packRows } from '../../base/packed-rows.ts';
+import type { Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 import type { LocalKv, LocalKvOptions } from './local-kv.ts';
 import type { Harness } from './sql-harness.ts';
 import { harnessOver, makeHarness } from './sql-harness.ts';

@@ -1,12 +1,12 @@
 /** The `ClusterAdmin` of a `LocalKv`: a single node that rejects membership changes. */
-import type { LiveSize } from '../../src/base/span-measure.ts';
-import type { Span } from '../../src/base/span.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
+import type { LiveSize } from '../../base/span-measure.ts';
+import type { Span } from '../../base/span.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
 import type { LocalStore } from './local-kv-txn.ts';
-import { KEY_MAX, KEY_MIN } from '../../src/base/span.ts';
-import type { ClusterAdmin } from '../../src/base/kv/cluster-admin.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
-import { MembershipError } from '../../src/base/kv/membership-error.ts';
+import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
+import type { ClusterAdmin } from '../../base/kv/cluster-admin.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { MembershipError } from '../../base/kv/membership-error.ts';
 
 export function localCluster(
   kv: Pick<KvClient, 'nodeId' | 'nodes' | 'listRanges'> & Pick<LocalStore, 'visit'>,

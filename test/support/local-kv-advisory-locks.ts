@@ -6,9 +6,9 @@ import type {
   AdvisoryLockWait,
   KvAdvisoryLock,
   LockGroup,
-} from '../../src/base/kv/kv-advisory-lock.ts';
-import { ADVISORY_LOCKS_SPAN } from '../../src/base/kv/keyspace.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
+} from '../../base/kv/kv-advisory-lock.ts';
+import { ADVISORY_LOCKS_SPAN } from '../../base/kv/keyspace.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
 
 export interface AdvisoryLockStore {

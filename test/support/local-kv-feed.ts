@@ -1,10 +1,10 @@
 /** The feed of `LocalKv`. Every commit is resolved at once, and nothing is ever collected. */
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
-import { rankOfChange } from '../../src/base/kv/kv-feed.ts';
-import { TABLES_SPAN } from '../../src/base/kv/keyspace.ts';
-import type { Span } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import { rankOfChange } from '../../base/kv/kv-feed.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import type { Span } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { LocalKv } from './local-kv.ts';
 
 const POLL_MS = 10;

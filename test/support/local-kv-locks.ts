@@ -3,14 +3,14 @@
  * every wait and aborts the youngest owner in the cycle. All operations are synchronous, except that a wait returns a
  * promise that a release settles.
  */
-import type { Key } from '../../src/base/span.ts';
-import { KEY_MIN } from '../../src/base/span.ts';
-import { isFenceKey } from '../../src/base/kv/keyspace.ts';
-import type { LockParty, LockQueue } from '../../src/base/kv/lock-queue.ts';
-import { KvError } from '../../src/base/kv/kv-errors.ts';
-import type { LockGroup } from '../../src/base/kv/kv-advisory-lock.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
-import { excludes, includes } from '../../src/base/kv/lock-strength.ts';
+import type { Key } from '../../base/span.ts';
+import { KEY_MIN } from '../../base/span.ts';
+import { isFenceKey } from '../../base/kv/keyspace.ts';
+import type { LockParty, LockQueue } from '../../base/kv/lock-queue.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import { excludes, includes } from '../../base/kv/lock-strength.ts';
 
 /** A transaction or advisory lock that owns locks. A higher `order` means younger. */
 export interface LockOwner {

@@ -1,13 +1,13 @@
 /**
  * A transaction of `LocalKv`. Writes are buffered with an undo log, so a savepoint mark is just a log length. Reads are
- * recorded as spans. See src/base/kv/kv-client.ts for the contract of each method.
+ * recorded as spans. See base/kv/kv-client.ts for the contract of each method.
  */
 import { BTree } from './btree.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { eachMaybe, thenMaybe } from '../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../src/base/packed-rows.ts';
-import { unpacked } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { eachMaybe, thenMaybe } from '../../base/maybe-promise.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { unpacked } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
 import {
   isExistenceCheck,
   KEY_MIN,
@@ -16,10 +16,10 @@ import {
   existenceCheckOf,
   spanContains,
   spanCovers,
-} from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX } from '../../src/base/timestamp.ts';
-import { fenceKey, tableIdOf, tableSpan } from '../../src/base/kv/keyspace.ts';
+} from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
+import { fenceKey, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
 import type {
   BeginOptions,
   SkipLockedOptions,
@@ -36,14 +36,14 @@ import type {
   SessionTxn,
   SetAside,
   TableFence,
-} from '../../src/base/kv/kv-client.ts';
-import type { LockGroup } from '../../src/base/kv/kv-advisory-lock.ts';
-import type { TableUse } from '../../src/base/kv/lock-queue.ts';
-import type { LockStrength } from '../../src/base/kv/lock-strength.ts';
-import { CandidateReads } from '../../src/base/kv/candidate-reads.ts';
-import { KvError, ReadConflict, isStaleSnapshot } from '../../src/base/kv/kv-errors.ts';
+} from '../../base/kv/kv-client.ts';
+import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
+import type { TableUse } from '../../base/kv/lock-queue.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import { CandidateReads } from '../../base/kv/candidate-reads.ts';
+import { KvError, ReadConflict, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
-import type { FilteredRead, ReadFilter } from '../../src/base/kv/read-filter.ts';
+import type { FilteredRead, ReadFilter } from '../../base/kv/read-filter.ts';
 
 type Undo = () => void;
 

@@ -1,5 +1,5 @@
 /**
- * An in-process `KvClient`, which serves as the executable specification of src/base/kv/kv-client.ts. It has MVCC
+ * An in-process `KvClient`, which serves as the executable specification of base/kv/kv-client.ts. It has MVCC
  * versions in a sorted map, snapshots by timestamp, FIFO locks with deadlock detection, read validation at commit, and
  * schema fences. Its range directory only records splits.
  *
@@ -9,16 +9,16 @@
  * Not implemented: shared locks for retried transactions (which only help progress), two-phase commit, and garbage
  * collection.
  */
-import type { SpaceAdmin } from '../../src/base/kv/space-admin.ts';
+import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
 import { BTree } from './btree.ts';
-import { nodeId, rangeId } from '../../src/base/ids.ts';
-import type { NodeId, RangeId } from '../../src/base/ids.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { tablePrefix } from '../../src/base/kv/keyspace.ts';
-import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { TS_MAX, addMs, timestampOfUnixMs } from '../../src/base/timestamp.ts';
+import { nodeId, rangeId } from '../../base/ids.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { tablePrefix } from '../../base/kv/keyspace.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX, addMs, timestampOfUnixMs } from '../../base/timestamp.ts';
 import type {
   BeginOptions,
   KvClient,
@@ -32,27 +32,27 @@ import type {
   ScanOptions,
   SessionTxn,
   TableFence,
-} from '../../src/base/kv/kv-client.ts';
+} from '../../base/kv/kv-client.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
   KvAdvisoryLock,
-} from '../../src/base/kv/kv-advisory-lock.ts';
-import type { LockQueue } from '../../src/base/kv/lock-queue.ts';
-import { KvError, SchemaMismatch } from '../../src/base/kv/kv-errors.ts';
+} from '../../base/kv/kv-advisory-lock.ts';
+import type { LockQueue } from '../../base/kv/lock-queue.ts';
+import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import { LocalFeed } from './local-kv-feed.ts';
-import type { FeedChange, FeedOptions, KvFeed } from '../../src/base/kv/kv-feed.ts';
-import { ProtectionRows } from '../../src/base/kv/protection-rows.ts';
+import type { FeedChange, FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import { ProtectionRows } from '../../base/kv/protection-rows.ts';
 import { LocalAdvisoryLock } from './local-kv-advisory-locks.ts';
 import { LocalLocks } from './local-kv-locks.ts';
 import type { LockOwner } from './local-kv-locks.ts';
 import { LocalTxn } from './local-kv-txn.ts';
 import type { LocalStore } from './local-kv-txn.ts';
 import { localCluster } from './local-cluster.ts';
-import type { FilterDecoder, FilteredRead, VersionsOf } from '../../src/base/kv/read-filter.ts';
-import { FILTER_STEPS_MAX, isUnaffected } from '../../src/base/kv/read-filter.ts';
+import type { FilterDecoder, FilteredRead, VersionsOf } from '../../base/kv/read-filter.ts';
+import { FILTER_STEPS_MAX, isUnaffected } from '../../base/kv/read-filter.ts';
 import { NO_PEERS } from './no-peers.ts';
-import { RELEASE_VERSION } from '../../src/base/version.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 
 export interface Version {
   readonly ts: Timestamp;

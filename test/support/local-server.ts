@@ -2,16 +2,16 @@
  * A test server with the real wire protocol and SQL layer on a loopback socket, backed by `LocalKv` instead of a
  * cluster.
  */
-import { Counters } from '../../src/base/counters.ts';
-import type { LogFields } from '../../src/base/env/env.ts';
-import { nodeClock } from '../../src/base/env/node/node-clock.ts';
-import { nodeRandom } from '../../src/base/env/node/node-random.ts';
-import { nodeScheduler } from '../../src/base/env/node/node-scheduler.ts';
+import { Counters } from '../../base/counters.ts';
+import type { LogFields } from '../../base/env/env.ts';
+import { nodeClock } from '../../base/env/node/node-clock.ts';
+import { nodeRandom } from '../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../base/env/node/node-scheduler.ts';
 import { PublisherClient } from '../../src/app/client/publisher/publisher-client.ts';
-import { tcpDialer } from '../../src/base/env/node/net/tcp-dialer.ts';
-import { clientSockets } from '../../src/base/env/node/net/tcp-sockets.ts';
-import type { ServerCertificates } from '../../src/base/env/node/net/tls-upgrade.ts';
-import type { Sockets, StreamSocket } from '../../src/base/env/sockets.ts';
+import { tcpDialer } from '../../base/env/node/net/tcp-dialer.ts';
+import { clientSockets } from '../../base/env/node/net/tcp-sockets.ts';
+import type { ServerCertificates } from '../../base/env/node/net/tls-upgrade.ts';
+import type { Sockets, StreamSocket } from '../../base/env/sockets.ts';
 import type { LoginHost } from '../../src/app/pgwire/login/client-login.ts';
 import { parseHba } from '../../src/app/pgwire/login/hba-file.ts';
 import { SqlServer } from '../../src/app/pgwire/server.ts';

@@ -3,7 +3,7 @@
  * `automatic` mode, it runs as soon as the current microtasks are done. Timers are not supported, so `after` and
  * `sleep` fail.
  */
-import type { Scheduler, Timer } from '../../src/base/env/env.ts';
+import type { Scheduler, Timer } from '../../base/env/env.ts';
 
 export class ManualScheduler implements Scheduler {
   readonly #isAutomatic: boolean;

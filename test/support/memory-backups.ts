@@ -4,7 +4,7 @@ import { BackupService } from '../../src/app/backup/backup-service.ts';
 import type { SqlBudget } from '../../src/app/backup/job-memory.ts';
 import { JobMemory } from '../../src/app/backup/job-memory.ts';
 import { MemoryStores } from '../../src/app/sim/memory-stores.ts';
-import type { KvClient } from '../../src/base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
 
 /** The number of services on each store. Their environments have the same seed, but their names must differ. */
 const serviceCounts = new WeakMap<MemoryStores, number>();

@@ -1,5 +1,5 @@
 /** The peers of a node that is alone. */
-import type { KvPeers } from '../../src/base/kv/peer-question.ts';
+import type { KvPeers } from '../../base/kv/peer-question.ts';
 
 export const NO_PEERS: KvPeers = {
   askPeer: () => Promise.resolve(undefined),

@@ -1,7 +1,7 @@
 /** The tests that every implementation of `BackupPorts` must pass. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { beforeEach, expect, it } from 'vitest';
-import type { BackupPorts, ObjectStore } from '../../src/base/env/object-store.ts';
+import type { BackupPorts, ObjectStore } from '../../base/env/object-store.ts';
 
 export const NEVER = new AbortController().signal;
 export const WHOLE = { offset: 0, length: Number.MAX_SAFE_INTEGER };

@@ -5,7 +5,7 @@ import process from 'node:process';
 import pg from 'pg';
 import { findInstallation } from '../../bench/peers/postgres.ts';
 import { Server, findProgram, temporaryDirectory } from '../../bench/peers/programs.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessGuard } from './process-cluster-guard.ts';
 

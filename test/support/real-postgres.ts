@@ -10,7 +10,7 @@ import { findInstallation } from '../../bench/peers/postgres.ts';
 import { childrenOf } from '../../bench/peers/processes.ts';
 import { Server, runProgram, temporaryDirectory } from '../../bench/peers/programs.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
-import { must } from '../../src/base/assert.ts';
+import { must } from '../../base/assert.ts';
 import { freePort } from './free-ports.ts';
 import { ProcessGuard } from './process-cluster-guard.ts';
 import { until } from './process-cluster.ts';

@@ -8,9 +8,6 @@ import path from 'node:path';
 import { build } from 'rolldown';
 import { ROOT } from './project-root.ts';
 
-const PARTS = ['src', 'sql', 'storage', 'cluster', 'bench'];
-const FILES = ['package.json', 'tsconfig.json'];
-
 /** Returns the path of that commit's `quorate.js`, or undefined if the clone does not contain the commit. */
 export async function releasedProgram(commit: string): Promise<string | undefined> {
   const dir = path.join(ROOT, 'node_modules', '.cache', `quorate-${commit}`);
@@ -37,7 +34,7 @@ export async function releasedProgram(commit: string): Promise<string | undefine
 
 function sourceOf(commit: string): Buffer | undefined {
   try {
-    return execFileSync('git', ['-C', ROOT, 'archive', commit, ...PARTS, ...FILES], {
+    return execFileSync('git', ['-C', ROOT, 'archive', commit, ':!test', ':!docs'], {
       maxBuffer: 1 << 30,
       stdio: ['ignore', 'pipe', 'ignore'],
     });

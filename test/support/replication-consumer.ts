@@ -2,7 +2,7 @@
 import { serialize } from 'pg-protocol';
 import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import type { SimWorld } from '../../src/app/sim/world.ts';
-import type { SocketHandlers, StreamSocket } from '../../src/base/env/sockets.ts';
+import type { SocketHandlers, StreamSocket } from '../../base/env/sockets.ts';
 import { fieldsOf } from '../e2e/raw-client.ts';
 
 const WAIT_MS = 30_000;

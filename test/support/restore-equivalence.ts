@@ -2,7 +2,7 @@
 import { ID_COUNTER_KEY } from '../../sql/catalog/store/catalog-keys.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
-import { CATALOG_SPAN } from '../../src/base/kv/keyspace.ts';
+import { CATALOG_SPAN } from '../../base/kv/keyspace.ts';
 import { restoringHarness } from './local-backups.ts';
 import { hostOf } from './script-host.ts';
 import { replay } from './sql-golden.ts';

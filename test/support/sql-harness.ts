@@ -1,5 +1,5 @@
 /** SQL sessions on `LocalKv` for tests, with virtual time and seeded randomness. */
-import { Counters } from '../../src/base/counters.ts';
+import { Counters } from '../../base/counters.ts';
 import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
@@ -12,7 +12,7 @@ import type { MemoryStores } from '../../src/app/sim/memory-stores.ts';
 import { memoryBackups } from './memory-backups.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { SessionFactoryOptions } from '../../sql/session/session-factory.ts';
-import type { Backups } from '../../src/base/kv/backups.ts';
+import type { Backups } from '../../base/kv/backups.ts';
 
 /** Timers that fire only when the test advances the clock. Deferred work runs in the next real event-loop iteration. */
 export class VirtualTime {

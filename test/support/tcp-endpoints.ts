@@ -1,10 +1,10 @@
 /** `TcpNetwork` endpoints on the loopback interface that record the frames and events that they receive. */
-import type { NodeId } from '../../src/base/ids.ts';
-import type { Introduction } from '../../src/base/env/env.ts';
-import type { PeerCertificates } from '../../src/base/env/node/peers/peer-tls.ts';
-import { TcpNetwork } from '../../src/base/env/node/peers/tcp-network.ts';
+import type { NodeId } from '../../base/ids.ts';
+import type { Introduction } from '../../base/env/env.ts';
+import type { PeerCertificates } from '../../base/env/node/peers/peer-tls.ts';
+import { TcpNetwork } from '../../base/env/node/peers/tcp-network.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';
-import type { JoinHandler } from '../../src/base/env/node/peers/join-protocol.ts';
+import type { JoinHandler } from '../../base/env/node/peers/join-protocol.ts';
 
 export const LOOPBACK = '127.0.0.1';
 

@@ -17,11 +17,11 @@ import type {
   ValuesReply,
   Write,
 } from '../../cluster/protocol/requests.ts';
-import { unpacked } from '../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { isExistenceCheck } from '../../src/base/span.ts';
-import type { Timestamp } from '../../src/base/timestamp.ts';
-import { tableIdOf } from '../../src/base/kv/keyspace.ts';
+import { unpacked } from '../../base/packed-rows.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { isExistenceCheck } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { tableIdOf } from '../../base/kv/keyspace.ts';
 import { compileRowDecoder } from '../../sql/rowcodec/row-value.ts';
 import type { Datum } from '../../sql/types/datum.ts';
 import { INT4, TEXT } from '../../sql/types/sql-type.ts';

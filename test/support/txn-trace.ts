@@ -10,12 +10,12 @@ import type { PrepareRequest, RangeReply, RangeRequest } from '../../cluster/pro
 import { decodeCommand } from '../../cluster/replica/command.ts';
 import type { Command } from '../../cluster/replica/command.ts';
 import type { TransportError } from '../../cluster/transport/transport.ts';
-import { txnNode } from '../../src/base/ids.ts';
-import { isPromise } from '../../src/base/maybe-promise.ts';
-import type { MaybePromise } from '../../src/base/maybe-promise.ts';
-import { must } from '../../src/base/assert.ts';
-import type { Key, Span } from '../../src/base/span.ts';
-import { spanContains } from '../../src/base/span.ts';
+import { txnNode } from '../../base/ids.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { must } from '../../base/assert.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { spanContains } from '../../base/span.ts';
 import type { EmbeddedCluster, Machine } from '../../src/app/sim/cluster.ts';
 import { entryWords, itemOf, replyWords, requestWords, splitWord, timeWord } from './txn-format.ts';
 

@@ -2,11 +2,11 @@
  * Prepares a transaction with a locking scan for a backdated commit (TXN-24), by asking the leaders of its ranges to
  * record reads. These messages are not answered. If one is lost, the commit may abort with a serialization conflict.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import { TABLES_SPAN } from '../../../src/base/kv/keyspace.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { intersectSpans, keyAfter, spanContains } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { TABLES_SPAN } from '../../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { intersectSpans, keyAfter, spanContains } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 

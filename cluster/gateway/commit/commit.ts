@@ -12,17 +12,17 @@
  *
  * TXN-24: if every refusal names an earlier timestamp that its range would accept, a second attempt uses the lowest.
  */
-import { assert, must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { AttemptId } from '../../../src/base/ids.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import { KvError, LeaderChange, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import { assert, must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import { KvError, LeaderChange, ReadConflict } from '../../../base/kv/kv-errors.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult, SendOptions } from '../routing/range-router.ts';
@@ -39,7 +39,7 @@ import type { TxnServices } from '../txn-services.ts';
 import { MOVED_PAUSE_MS, MOVES_MAX, REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Vote } from './vote.ts';
 import { learnOutcome, voteOf } from './vote.ts';
-import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { Meter } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
 
 const REGROUPS_MAX = 10;

@@ -2,22 +2,22 @@
  * Determines the participants of a commit: groups a transaction's reads, writes and locks by range, and builds the
  * prepare request for each range.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { NewFence, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
-import { filteredWithin } from '../../../src/base/kv/read-filter.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { excludes } from '../../../src/base/kv/lock-strength.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { NewFence, TableFence } from '../../../base/kv/kv-client.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
+import { filteredWithin } from '../../../base/kv/read-filter.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { DeferredProgram, PrepareRequest, Unrouted, Write } from '../../protocol/requests.ts';
 import type { Grants } from '../locks/grants.ts';
 import type { ReadSet } from '../reads/read-set.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
-import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { Meter } from '../../../base/kv/meter.ts';
 
 export interface CommitInput {
   readonly txnId: TxnId;

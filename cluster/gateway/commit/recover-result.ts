@@ -7,18 +7,18 @@
  * so it gives the same result on that snapshot. As a check, each row that it reads and writes must equal the version
  * that was committed.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type {
   KvTxn,
   KvVersion,
   LockedRow,
   RowProgram,
   TableFence,
-} from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { ProgramTxn, notInProgram } from '../../../src/base/kv/program-txn.ts';
+} from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { ProgramTxn, notInProgram } from '../../../base/kv/program-txn.ts';
 import { ClusterTxn } from '../cluster-txn.ts';
 import type { TxnServices } from '../txn-services.ts';
 

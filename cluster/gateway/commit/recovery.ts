@@ -11,15 +11,15 @@
  * `resolveInBackground` sends a decision to the participants. Once all have confirmed a commit, it allows them to forget the outcome
  * (TXN-12). No other code sends `forget`.
  */
-import type { AttemptId } from '../../../src/base/ids.ts';
-import { formatAttemptId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { intersectSpans, pointSpan } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import type { Env } from '../../../src/base/env/env.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import { formatAttemptId } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { intersectSpans, pointSpan } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeReply, Unrouted, VoteReply } from '../../protocol/requests.ts';

@@ -4,13 +4,13 @@
  * TXN-11: a request that may have been handled is neither resent nor treated as refused. Recovery determines its
  * outcome before the client gets a reply.
  */
-import type { AttemptId } from '../../../src/base/ids.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { CommittedReply } from '../../protocol/requests.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';

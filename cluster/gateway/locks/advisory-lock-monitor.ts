@@ -15,11 +15,11 @@
  * acceptors, no node is presumed dead for `SILENT_MS`, because the new acceptors may have missed heartbeats that the
  * old ones acknowledged.
  */
-import type { NodeId, TxnId } from '../../../src/base/ids.ts';
-import { txnNode } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Env } from '../../../src/base/env/env.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Acceptors } from '../../clock/acceptors.ts';
 import { allAcceptors, isQuorum } from '../../clock/acceptors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';

@@ -8,18 +8,15 @@
  * Each record is written and removed in a small serializable transaction of its own. These transactions alone guarantee
  * mutual exclusion. The lock table only orders the waiters (advisory-lock.ts).
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import { ATTEMPT_ID_LENGTH } from '../../../src/base/ids.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import type {
-  HeldAdvisoryLock,
-  AdvisoryLockStrength,
-} from '../../../src/base/kv/kv-advisory-lock.ts';
-import { advisoryLockNameLength } from '../../../src/base/kv/kv-advisory-lock.ts';
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { ADVISORY_LOCKS_SPAN } from '../../../src/base/kv/keyspace.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { ATTEMPT_ID_LENGTH } from '../../../base/ids.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import type { HeldAdvisoryLock, AdvisoryLockStrength } from '../../../base/kv/kv-advisory-lock.ts';
+import { advisoryLockNameLength } from '../../../base/kv/kv-advisory-lock.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { ADVISORY_LOCKS_SPAN } from '../../../base/kv/keyspace.ts';
 import { ClusterTxn } from '../cluster-txn.ts';
 import type { TxnServices } from '../txn-services.ts';
 

@@ -9,18 +9,18 @@
  * 2. B releases its lock table entry and asks A's node about A. If A has ended, B removes the record and proceeds.
  * 3. Otherwise A takes the lock in the lock table again, and B waits behind A as before.
  */
-import { cancellationOf } from '../../../src/base/cancellation.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { Key } from '../../../base/span.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   AdvisoryLockOptions,
   AdvisoryLockStrength,
   AdvisoryLockWait,
   KvAdvisoryLock,
-} from '../../../src/base/kv/kv-advisory-lock.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+} from '../../../base/kv/kv-advisory-lock.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { Grants } from './grants.ts';
 import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
 import { advisoryLockKey } from './advisory-lock-records.ts';

@@ -16,11 +16,11 @@
  * A workload that has formed one cycle usually forms more, and is blocked until each is found. After a cycle, rounds
  * are therefore frequent for a while.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { NodeId, TxnId } from '../../../src/base/ids.ts';
-import { txnNode } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Env } from '../../../src/base/env/env.ts';
+import { must } from '../../../base/assert.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Env } from '../../../base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { RangeRouter } from '../routing/range-router.ts';

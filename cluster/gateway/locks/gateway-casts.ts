@@ -2,9 +2,9 @@
  * Delivers deadlock detection messages between gateways. If two gateways cannot reach each other, a third node relays
  * the message.
  */
-import type { NodeId, TxnId } from '../../../src/base/ids.ts';
-import { makeAttemptId, txnNode } from '../../../src/base/ids.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import { makeAttemptId, txnNode } from '../../../base/ids.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { DeadlockBodies, Relayed } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';

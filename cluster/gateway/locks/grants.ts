@@ -15,13 +15,13 @@
  *
  * The maps are allocated only when the transaction first requests a lock.
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import {
   intersectSpans,
   keyAfter,
@@ -29,13 +29,13 @@ import {
   spanCovers,
   spanHasAll,
   spansOverlap,
-} from '../../../src/base/span.ts';
-import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { includes } from '../../../src/base/kv/lock-strength.ts';
-import type { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { LeaderChange } from '../../../src/base/kv/kv-errors.ts';
-import { TABLES_SPAN, tableSpan } from '../../../src/base/kv/keyspace.ts';
+} from '../../../base/span.ts';
+import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
+import type { KvError } from '../../../base/kv/kv-errors.ts';
+import { LeaderChange } from '../../../base/kv/kv-errors.ts';
+import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceUnlock } from './unlock.ts';

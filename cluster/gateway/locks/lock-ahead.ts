@@ -6,11 +6,11 @@
  * The request takes all locks or none, and never queues for a row or a table. It therefore adds no deadlocks, and a lock timeout
  * is still reported for the statement that waits. After a refusal, each statement locks its own rows.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanHasAll } from '../../../src/base/span.ts';
-import type { TableFence, UpcomingLock } from '../../../src/base/kv/kv-client.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { includes } from '../../../src/base/kv/lock-strength.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanHasAll } from '../../../base/span.ts';
+import type { TableFence, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
 
 /** A request takes no further statements once it has this many keys. */
 const KEYS_MAX = 48;

@@ -7,10 +7,10 @@
  * A leader also does this after it inherits locks by a leadership transfer, split or merge. That tells the gateway
  * where to send the release when the transaction ends.
  */
-import { Cancellation } from '../../../src/base/cancellation.ts';
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import type { NodeId, RangeId, TxnId } from '../../../src/base/ids.ts';
-import type { LockGroup } from '../../../src/base/kv/kv-advisory-lock.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import type { NodeId, RangeId, TxnId } from '../../../base/ids.ts';
+import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
 import type { Transport } from '../../transport/transport.ts';

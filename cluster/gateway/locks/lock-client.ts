@@ -3,21 +3,21 @@
  * statement is cancelled. The request is resent if the leader has lost track of it. Every request is recorded in
  * `Grants` before it is sent, because the leader may grant it even if the reply is lost.
  */
-import { Cancellation } from '../../../src/base/cancellation.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { LockOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { LockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply, LockRequest, RangeReply, Unrouted } from '../../protocol/requests.ts';
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { withRemainingTimeout } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { meterOf } from '../../../src/base/kv/meter.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
 
 /**
  * The request timeout when there is no `lock_timeout`. It is the longest delay that a timer supports, so the wait is

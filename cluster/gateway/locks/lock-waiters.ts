@@ -5,10 +5,10 @@
  * That request also finds waits that would never end, because frames can be lost and a row lock wait has no timeout. If
  * the leader does not know a waiter in two consecutive checks, the waiter requests its lock again.
  */
-import { must } from '../../../src/base/assert.ts';
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { Clock } from '../../../src/base/env/env.ts';
+import { must } from '../../../base/assert.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { Clock } from '../../../base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersReply, BlockersRequest, LockWaits } from '../../protocol/requests.ts';
 import type { SendResult, RangeRouter } from '../routing/range-router.ts';

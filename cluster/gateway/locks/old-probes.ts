@@ -6,7 +6,7 @@
  *
  * A leader of that release is asked about each waiter separately.
  */
-import { txnNode } from '../../../src/base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
 import type { GatewayCasts } from './gateway-casts.ts';
 import type { LockWaiters, Waiter } from './lock-waiters.ts';
 import { youngestOf } from './wait-graph.ts';

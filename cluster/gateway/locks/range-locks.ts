@@ -1,10 +1,10 @@
 /** Acquires locks that may span several ranges: row locks on a list of keys, and table locks. */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { spanHasAll } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { LockOptions, LockedRow } from '../../../src/base/kv/kv-client.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanHasAll } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { LockOptions, LockedRow } from '../../../base/kv/kv-client.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockedReply } from '../../protocol/requests.ts';

@@ -6,12 +6,12 @@
  * it already. The result depends on the new value either way, so the snapshot advances (TXN-13). If the row still
  * qualifies, the request is repeated from that row on.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import type { SkipLockedOptions, SkipLockedResult } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import type { SkipLockedOptions, SkipLockedResult } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockedReply } from '../../protocol/requests.ts';

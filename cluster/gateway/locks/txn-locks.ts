@@ -5,15 +5,15 @@
  * - TXN-6: lock grants are kept so that COMMIT can verify them.
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains, spanCovers, spanHasAll } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains, spanCovers, spanHasAll } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type {
   FencedKey,
   SkipLockedOptions,
@@ -23,9 +23,9 @@ import type {
   SessionTxn,
   TableFence,
   TxnStatement,
-} from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+} from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply } from '../../protocol/requests.ts';
 import type { KnownRows } from '../reads/known-rows.ts';
@@ -44,7 +44,7 @@ import type { TxnServices } from '../txn-services.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { MOVED_PAUSE_MS } from '../txn-services.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import { SINCE } from '../../../base/version.ts';
 
 /**
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and

@@ -3,14 +3,14 @@
  * because their ranges may have split, merged or changed leader. A lock whose leader is unreachable stays held until
  * the transaction ends.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Span } from '../../../src/base/span.ts';
-import { intersectSpans } from '../../../src/base/span.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { fenceKey, tableSpan } from '../../../src/base/kv/keyspace.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Span } from '../../../base/span.ts';
+import { intersectSpans } from '../../../base/span.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { fenceKey, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { UnlockRequest, Unrouted } from '../../protocol/requests.ts';
 import type { RangeRouter } from '../routing/range-router.ts';

@@ -1,6 +1,6 @@
 /** Builds the waits-for graph from the reports of the gateways, and finds its cycles. Has no side effects. */
-import { must } from '../../../src/base/assert.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
+import { must } from '../../../base/assert.ts';
+import type { TxnId } from '../../../base/ids.ts';
 import type { LockWaits } from '../../protocol/requests.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 

@@ -1,5 +1,5 @@
 /** Broadcasts a best-effort hint that there are new notifications (LISTEN/NOTIFY) to read. The hint may be lost. */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 

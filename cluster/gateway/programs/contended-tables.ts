@@ -8,7 +8,7 @@
  *
  * Only throughput depends on this. At most `TABLES_MAX` tables are tracked, and the oldest is evicted.
  */
-import type { Clock } from '../../../src/base/env/env.ts';
+import type { Clock } from '../../../base/env/env.ts';
 
 const WINDOW_MS = 1000;
 const CONTENDED_MS = 10_000;

@@ -14,18 +14,18 @@
  * Locking any other row also flushes, so locks are requested in statement order. Inserting a new row needs no flush,
  * because no other transaction waits for that row.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
 import type {
   KvTxn,
   LockOptions,
   LockedRow,
   RowProgram,
   TableFence,
-} from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { ProgramTxn, notInProgram } from '../../../src/base/kv/program-txn.ts';
+} from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { ProgramTxn, notInProgram } from '../../../base/kv/program-txn.ts';
 import type { DeferredProgram } from '../../protocol/requests.ts';
 import type { TxnServices } from '../txn-services.ts';
 

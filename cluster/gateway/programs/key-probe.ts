@@ -2,9 +2,9 @@
  * A stub transaction that finds out which keys a row program accesses first. It records the keys of writes, and those
  * of the first read or lock request. That request never resolves, which stops the program. No data is read or changed.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { ProgramTxn, suspendForever } from '../../../src/base/kv/program-txn.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { ProgramTxn, suspendForever } from '../../../base/kv/program-txn.ts';
 
 export class KeyProbe extends ProgramTxn implements KvTxn {
   readonly keys: Key[] = [];

@@ -3,16 +3,16 @@
  * range, sends the program once, and determines the outcome (TXN-11, vote.ts). Unlike a prepare, a request that had no
  * effect is not resent. The caller runs the statement as an ordinary transaction instead.
  */
-import { cancellationOf } from '../../../src/base/cancellation.ts';
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { AttemptId, TxnId } from '../../../src/base/ids.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { spanContains, spanCovers } from '../../../src/base/span.ts';
-import type { RowProgram } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { AttemptId, TxnId } from '../../../base/ids.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanContains, spanCovers } from '../../../base/span.ts';
+import type { RowProgram } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import type { CommittedReply, RunRequest, Unrouted } from '../../protocol/requests.ts';

@@ -6,14 +6,14 @@
  * Steps start small and grow, so little work is wasted if the consumer stops early. A node that fails or declines a
  * step gets no more steps, and its spans are returned for the caller to scan.
  */
-import { must } from '../../../src/base/assert.ts';
-import { Cancellation } from '../../../src/base/cancellation.ts';
-import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import type { Span } from '../../../src/base/span.ts';
-import { intersectSpans } from '../../../src/base/span.ts';
-import type { Usage } from '../../../src/base/kv/meter.ts';
-import { meterOf } from '../../../src/base/kv/meter.ts';
-import type { ScanPiece, ScanPieces } from '../../../src/base/kv/scan-programs.ts';
+import { must } from '../../../base/assert.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import type { Span } from '../../../base/span.ts';
+import { intersectSpans } from '../../../base/span.ts';
+import type { Usage } from '../../../base/kv/meter.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
+import type { ScanPiece, ScanPieces } from '../../../base/kv/scan-programs.ts';
 import { meterStep } from '../routing/metering.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';

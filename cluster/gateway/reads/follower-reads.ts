@@ -6,21 +6,21 @@
  * With a fresh snapshot, the first read of each range goes to its leader, and most later reads need no message. The
  * transaction's very first read also takes the snapshot, if the leader and this node form a majority of the acceptors.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { RangeId } from '../../../src/base/ids.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import type { RangeId } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendOptions } from '../routing/range-router.ts';
 import type { LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
-import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
+import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { meterOf } from '../../../src/base/kv/meter.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRequest } from '../routing/metering.ts';
 
 /** Access to this node's replicas, both leaders and followers. */

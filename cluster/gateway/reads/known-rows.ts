@@ -6,12 +6,12 @@
  * A value is used only at the snapshot and schema version at which it was read, so it is what a snapshot read would
  * return. COMMIT still validates the read, and verifies that a lock was not lost (TXN-6).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { includes } from '../../../src/base/kv/lock-strength.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
 
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
 const ROWS_MAX = 128;

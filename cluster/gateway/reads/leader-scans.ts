@@ -6,17 +6,17 @@
  * leadership has moved. A step keeps no state for the next one. The bytes that it reads, the size of its result and its
  * duration are all bounded.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { DecodedColumns, PackedPart } from '../../../src/base/packed-rows.ts';
-import { sizeOfPart, unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Env } from '../../../src/base/env/env.ts';
-import type { KvClient, KvCursor, KvRow, ScanRunner } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
+import { sizeOfPart, unpacked } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { KvClient, KvCursor, KvRow, ScanRunner } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';

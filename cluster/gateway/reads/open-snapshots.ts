@@ -9,9 +9,9 @@
  * Historical reads are the exception, because the client chooses their timestamp. It is protected only from then on,
  * and the replica rejects the read if the versions have already been collected.
  */
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { addMs, maxTimestamp, minTimestamp, TS_ZERO } from '../../../src/base/timestamp.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { addMs, maxTimestamp, minTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 
 const SECOND = addMs(TS_ZERO, 1000);
 

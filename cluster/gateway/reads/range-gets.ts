@@ -2,13 +2,13 @@
  * Snapshot reads of individual keys. Usually all keys are in one range and need one request. Otherwise the ranges are
  * read one after another, with retries after splits and merges.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { spanHasAll } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanHasAll } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SendOptions } from '../routing/range-router.ts';
 import type { RangeReply } from '../../protocol/requests.ts';
 import type { FollowerReads } from './follower-reads.ts';

@@ -3,10 +3,10 @@
  * parallel. The window doubles with each range that fits in one batch, and closes at a range that does not. So short
  * scans waste no requests, and a large range is read only as fast as its rows are consumed.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeReply } from '../../protocol/requests.ts';
 
 /** The maximum number of read-ahead requests. Each buffers at most one batch. */

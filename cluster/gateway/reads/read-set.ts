@@ -11,8 +11,8 @@
  *
  * The reads that find candidates for SKIP LOCKED are kept apart, and count as one read for each scan (TXN-23).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import {
   hasPrefix,
   isExistenceCheck,
@@ -21,12 +21,12 @@ import {
   existenceCheckOf,
   spanContains,
   spanCovers,
-} from '../../../src/base/span.ts';
-import type { CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
-import { indexPrefixOf, tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import type { FilteredRead, ReadFilter } from '../../../src/base/kv/read-filter.ts';
-import { filteredWithin } from '../../../src/base/kv/read-filter.ts';
+} from '../../../base/span.ts';
+import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
+import { indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
+import { ReadConflict } from '../../../base/kv/kv-errors.ts';
+import type { FilteredRead, ReadFilter } from '../../../base/kv/read-filter.ts';
+import { filteredWithin } from '../../../base/kv/read-filter.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not

@@ -2,11 +2,11 @@
  * Checks, one range at a time, that a transaction's reads are still valid at a later timestamp, so that its snapshot
  * can advance (TXN-13).
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import { filteredOutside, filteredWithin } from '../../../src/base/kv/read-filter.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { spanContains } from '../../../base/span.ts';
+import { filteredOutside, filteredWithin } from '../../../base/kv/read-filter.ts';
 import type { SendOptions } from '../routing/range-router.ts';
 import type { RangeReply } from '../../protocol/requests.ts';
 import type { TxnServices } from '../txn-services.ts';

@@ -12,10 +12,10 @@
  * A node that has been silent for `FORGET_MS` is ignored. By then its sessions have lost their locks, and most have
  * lost their clients. If one of them reads versions that have been collected, the read is rejected.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { minTimestamp } from '../../../src/base/timestamp.ts';
-import type { Env } from '../../../src/base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { minTimestamp } from '../../../base/timestamp.ts';
+import type { Env } from '../../../base/env/env.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';

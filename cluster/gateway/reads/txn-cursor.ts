@@ -3,17 +3,17 @@
  * transaction's own writes before it applies the row limit. The span that each batch covers is added to the read set.
  * Large scans get their rows packed, in the format in which the replica holds them.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { DecodedColumns, PackedPart } from '../../../src/base/packed-rows.ts';
-import { packRows, patchedParts, unpacked } from '../../../src/base/packed-rows.ts';
-import type { Span } from '../../../src/base/span.ts';
-import { intersectSpans, keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import type { KvCursor, KvRow, ScanOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
+import { packRows, patchedParts, unpacked } from '../../../base/packed-rows.ts';
+import type { Span } from '../../../base/span.ts';
+import { intersectSpans, keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import type { KvCursor, KvRow, ScanOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';

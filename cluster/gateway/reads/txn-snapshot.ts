@@ -4,17 +4,17 @@
  * control first (contention-gate.ts). The versions that the snapshot can see are protected from garbage collection
  * until it is closed.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { meterOf } from '../../../src/base/kv/meter.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 
 /**
  * How long an exported snapshot stays protected after its transaction has ended. That gives the node of a transaction

@@ -3,17 +3,17 @@
  * whose rows are fetched across several statements. The write buffer is copied lazily, only once there are later
  * writes.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type {
   KvCursor,
   KvReads,
   KvVersion,
   ScanOptions,
   TableFence,
-} from '../../../src/base/kv/kv-client.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+} from '../../../base/kv/kv-client.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 
 export type Found = readonly (Uint8Array | undefined)[];

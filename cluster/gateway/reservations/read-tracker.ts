@@ -2,13 +2,13 @@
  * Tracks what becomes of a transaction's reads, and reports it to the advisors of their statements (`ReadAdvisor`). The
  * reads of one statement in one table form a `TrackedRead`.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import type { LockOptions, TableFence, TxnStatement } from '../../../src/base/kv/kv-client.ts';
-import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import { excludes } from '../../../src/base/kv/lock-strength.ts';
-import type { ReadAdvisor, ReservationMode } from '../../../src/base/kv/read-advisor.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-client.ts';
+import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
+import type { ReadAdvisor, ReservationMode } from '../../../base/kv/read-advisor.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
 const READS_MAX = 128;

@@ -7,12 +7,12 @@
  * block (TXN-21). Failing that, the ordinary path reads again at the old snapshot. So a reservation never causes an
  * error.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import {
   intersectSpans,
   keyAfter,
@@ -20,19 +20,19 @@ import {
   spanContains,
   spanCovers,
   spanHasAll,
-} from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
-import type { Timer } from '../../../src/base/env/env.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+} from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import type { Timer } from '../../../base/env/env.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type {
   ReadAdvisor,
   ReservationAdvice,
   ReservationMode,
-} from '../../../src/base/kv/read-advisor.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+} from '../../../base/kv/read-advisor.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';

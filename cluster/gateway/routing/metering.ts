@@ -2,11 +2,11 @@
  * Charges range requests and their replies to a statement's `Meter`, which counts requests, bytes, round trips and lock
  * waits.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import { sizeOfPart } from '../../../src/base/packed-rows.ts';
-import type { Clock } from '../../../src/base/env/env.ts';
-import type { Meter, Usage } from '../../../src/base/kv/meter.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import { sizeOfPart } from '../../../base/packed-rows.ts';
+import type { Clock } from '../../../base/env/env.ts';
+import type { Meter, Usage } from '../../../base/kv/meter.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
 
 interface Sent extends Pick<RangeRequest, 'kind' | 'rangeId'> {

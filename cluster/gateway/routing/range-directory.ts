@@ -3,12 +3,12 @@
  * descriptors overlap, the newer one wins. A span whose range is unknown is covered by a *guess*: a placeholder
  * descriptor with generation 0.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import { rangeId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { rangeId } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { firstReplicas, isNewer } from '../../protocol/range-descriptor.ts';
 

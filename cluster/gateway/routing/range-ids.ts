@@ -3,10 +3,10 @@
  * range. Only a range with this marker may be merged into its left neighbor, so manual splits are never undone. The
  * marker can be keyed by range id because a range's start key never changes.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { SYSTEM_SPAN, encodeId } from '../../../src/base/kv/keyspace.ts';
-import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
+import type { Key } from '../../../base/span.ts';
+import { SYSTEM_SPAN, encodeId } from '../../../base/kv/keyspace.ts';
+import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
 
 type Transactions = Pick<KvClient, 'begin'>;
 

@@ -9,15 +9,15 @@
  * from the cluster. Requests that are unsafe to repeat, such as prepares, use `sendOnce`. Only the deadlines depend on
  * a clock.
  */
-import { assert, must } from '../../../src/base/assert.ts';
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { NodeId, TxnId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
-import type { Env } from '../../../src/base/env/env.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { assert, must } from '../../../base/assert.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
 import type {
@@ -32,7 +32,7 @@ import type {
   ScanRequest,
 } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
-import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { Meter } from '../../../base/kv/meter.ts';
 import { waitsForLocks } from '../../protocol/request-traits.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */

@@ -2,12 +2,12 @@
  * Sends one range request to one node: by a direct call if it is this node, and otherwise over the transport. A network
  * failure is not thrown. The result says whether the request may have been handled.
  */
-import { Cancellation } from '../../../src/base/cancellation.ts';
-import type { Counters } from '../../../src/base/counters.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Clock, Env } from '../../../src/base/env/env.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Clock, Env } from '../../../base/env/env.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -15,9 +15,9 @@ import { TransportError } from '../../transport/transport.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult, SendOptions } from './range-router.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
-import { meterOf } from '../../../src/base/kv/meter.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRequest, meterRound } from './metering.ts';
-import type { Span } from '../../../src/base/span.ts';
+import type { Span } from '../../../base/span.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';
 

@@ -3,7 +3,7 @@
  * of other keys. All bits of a key are in one word, so a lookup costs one CPU cache miss. When the filter is full,
  * further keys go to an additional filter of twice the size.
  */
-import type { Key } from '../../../src/base/span.ts';
+import type { Key } from '../../../base/span.ts';
 
 const KEYS_PER_WORD = 2;
 

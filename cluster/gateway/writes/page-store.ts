@@ -3,8 +3,8 @@
  * and the rest spill to a scratch file, with a small cache of recently read pages. No space is freed until the
  * transaction ends. File reads are synchronous, like point reads of the storage engine.
  */
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { ScratchFile, ScratchFiles } from '../../../src/base/scratch.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { ScratchFile, ScratchFiles } from '../../../base/scratch.ts';
 import { WritePage } from './write-page.ts';
 
 export interface SpillOptions {

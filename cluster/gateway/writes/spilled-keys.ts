@@ -2,9 +2,9 @@
  * A set of keys that spills to a scratch file. It is a write buffer without values. It needs a few bytes of memory for
  * each key that is added out of order, and almost none for keys added in order.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { KvKeySet } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KvKeySet } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SpillOptions } from './page-store.ts';
 import { WriteBuffer } from './write-buffer.ts';
 

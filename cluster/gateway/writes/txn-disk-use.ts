@@ -3,8 +3,8 @@
  * writes of rows and index entries are checked. Catalog writes are always allowed, so that DROP and TRUNCATE work on a
  * nearly full disk.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { TABLES_SPAN } from '../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../base/span.ts';
+import { TABLES_SPAN } from '../../../base/kv/keyspace.ts';
 import type { TxnServices } from '../txn-services.ts';
 
 type DiskServices = Pick<TxnServices, 'disks' | 'router'>;

@@ -5,15 +5,15 @@
  * The changed keys are looked up in this node's own store. It may lag, but has only committed versions. So every key
  * that it reports was really written, and a key that it misses makes the commit fail validation.
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { sizeOfPart } from '../../../src/base/packed-rows.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { sizeOfPart } from '../../../base/packed-rows.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { ignoreDamagedEntry } from '../../../storage/engine/engine.ts';
 import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
 

@@ -11,21 +11,16 @@
  * The newest write of a key is in the map, or else in a tail, or else in the latest run that has the key. The caller
  * limits the buffer's size (`sizeBytes`).
  */
-import { assert, must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { hasPrefix, keyAfter } from '../../../src/base/span.ts';
-import { indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
-import {
-  SortedMap,
-  entryAt,
-  moveNext,
-  positionOf,
-} from '../../../src/base/collections/sorted-map.ts';
+import { assert, must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { unpacked } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { hasPrefix, keyAfter } from '../../../base/span.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import { SortedMap, entryAt, moveNext, positionOf } from '../../../base/collections/sorted-map.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { KeyFilter, hashOf } from './key-filter.ts';
 import type { SpillOptions } from './page-store.ts';

@@ -2,10 +2,10 @@
  * A k-way merge of sorted write sources. It yields the newest write of each key in ascending order. Later sources hold
  * newer writes.
  */
-import { KeyHeap } from '../../../src/base/collections/key-heap.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { prefixEnd } from '../../../src/base/span.ts';
-import { TABLES_SPAN, indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
+import { KeyHeap } from '../../../base/collections/key-heap.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixEnd } from '../../../base/span.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import { ChunkBuilder } from '../../../storage/codec/write-chunk.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { RunSource } from './write-run.ts';

@@ -3,9 +3,9 @@
  * (write-chunk.ts), so staging them only copies bytes. Two arrays hold the offset and the sequence number of each
  * write. Versions of the same key are ordered oldest first.
  */
-import { must } from '../../../src/base/assert.ts';
-import { ByteWriter } from '../../../src/base/bytes.ts';
-import type { Key } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import type { Key } from '../../../base/span.ts';
 import type { ChunkBuilder, EncodedRows } from '../../../storage/codec/write-chunk.ts';
 import { encodeWrite, firstAtOrAbove, keyAt, valueAt } from '../../../storage/codec/write-chunk.ts';
 

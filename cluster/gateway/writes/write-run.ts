@@ -2,11 +2,11 @@
  * A sorted run of a transaction's writes. It is stored in pages (write-page.ts), which may spill to disk
  * (page-store.ts). All versions of a key are in the same page. A run is append-only until it is closed.
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { ScratchError } from '../../../src/base/scratch.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { ScratchError } from '../../../base/scratch.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type { ChunkBuilder } from '../../../storage/codec/write-chunk.ts';
 import { encodeRows } from '../../../storage/codec/write-chunk.ts';
 import type { KeyFilter } from './key-filter.ts';

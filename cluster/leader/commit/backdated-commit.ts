@@ -4,12 +4,12 @@
  * reads for this (recent-reads.ts), suggests a timestamp when it refuses a commit, and validates the next attempt at
  * the timestamp that the gateway chose.
  */
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { pointSpan } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../src/base/timestamp.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { pointSpan } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import type { RangeReply, RecordReadsRequest, RefusedReply } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';

@@ -3,10 +3,10 @@
  * The entry gets its timestamp and its log position in the same synchronous step. The reply is sent after the entry has
  * been applied, and reveals a commit only once its timestamp is published (TXN-9).
  */
-import type { AttemptId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeReply, Write } from '../../protocol/requests.ts';
 import type { Command } from '../../replica/command.ts';
 import { isPublishedByAppends } from '../../replica/publication.ts';

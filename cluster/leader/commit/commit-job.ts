@@ -3,13 +3,13 @@
  * asks for a participant's vote or for a one-phase commit. `run` is an autocommit row program, treated as a commit that
  * has read nothing and carries one program. Both take the same steps, and `CommitJob` captures their differences.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { AttemptId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { RowProgram } from '../../../src/base/kv/kv-client.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { RowProgram } from '../../../base/kv/kv-client.ts';
 import type { PrepareRequest, RangeReply, RunRequest, Write } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { GuardedKeys } from '../reads/latest-read-guard.ts';

@@ -3,10 +3,10 @@
  * record that has read a key that it writes, an existence check on a row that it deletes (TXN-18), or a schema change.
  * The commit waits if waiting can help and cannot deadlock (TXN-14). Otherwise it is refused at once.
  */
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, Footprint } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';

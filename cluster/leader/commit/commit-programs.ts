@@ -10,10 +10,10 @@
  * If a program cannot run here, or changes a row other than the one declared for it (TXN-17), the reply is `elsewhere`
  * and nothing has happened.
  */
-import { must } from '../../../src/base/assert.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import { must } from '../../../base/assert.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { RangeReply, Write } from '../../protocol/requests.ts';
 import type { CommitJob } from './commit-job.ts';
 import { waitInQueue } from '../locks/eval-lock.ts';

@@ -20,16 +20,16 @@
  * After any wait, the evaluation starts over. A conflict that waiting cannot resolve is refused at once. A refused
  * commit has no effect.
  */
-import type { AttemptId } from '../../../src/base/ids.ts';
-import { attemptTime } from '../../../src/base/ids.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { pointSpan, spanCovers } from '../../../src/base/span.ts';
-import { TS_ZERO, maxTimestamp } from '../../../src/base/timestamp.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import { attemptTime } from '../../../base/ids.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { pointSpan, spanCovers } from '../../../base/span.ts';
+import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
 import type { PrepareRequest, RangeReply, RefusedReply, Write } from '../../protocol/requests.ts';
 import { isPublishedByAppends, oncePublished } from '../../replica/publication.ts';

@@ -5,14 +5,14 @@
  * All these requests are idempotent. Resolve, vote and forget ignore the range's generation: after a split both halves
  * have the prepare record and the outcome, and each replies for its own span.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { AttemptId } from '../../../src/base/ids.ts';
-import { attemptTime } from '../../../src/base/ids.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import { spanCovers } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import { attemptTime } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { spanCovers } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   ForgetRequest,
   RangeReply,

@@ -12,10 +12,10 @@
  *
  * A program that cannot run this way is refused without effect. The gateway then runs it as an ordinary transaction.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import { txnNode } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import { txnNode } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { RangeReply, RunRequest } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob } from './commit-job.ts';

@@ -6,16 +6,16 @@
  * Filters apply only to a snapshot whose newer versions are all in the memtables. A validation that needs the disk
  * therefore never relies on a filter.
  */
-import { abandon, isPromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { isExistenceCheck, keyAfter, pointSpan, spanContains } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, TS_ZERO, minTimestamp } from '../../../src/base/timestamp.ts';
-import { ROW_END, TABLES_SPAN, isFenceKey } from '../../../src/base/kv/keyspace.ts';
-import type { FilteredRead, RowMatcher } from '../../../src/base/kv/read-filter.ts';
-import { FILTER_STEPS_MAX, attempt, isUnaffected } from '../../../src/base/kv/read-filter.ts';
+import { abandon, isPromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { isExistenceCheck, keyAfter, pointSpan, spanContains } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
+import { ROW_END, TABLES_SPAN, isFenceKey } from '../../../base/kv/keyspace.ts';
+import type { FilteredRead, RowMatcher } from '../../../base/kv/read-filter.ts';
+import { FILTER_STEPS_MAX, attempt, isUnaffected } from '../../../base/kv/read-filter.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { PendingWrites } from './pending-writes.ts';

@@ -13,21 +13,21 @@
  * - Any other operation throws, and so does a key outside this range. The statement must then run as an ordinary
  *   transaction.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { TS_MAX, type Timestamp } from '../../../src/base/timestamp.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type {
   KvTxn,
   KvVersion,
   LockOptions,
   LockedRow,
   TableFence,
-} from '../../../src/base/kv/kv-client.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { ProgramTxn, notInProgram, suspendForever } from '../../../src/base/kv/program-txn.ts';
+} from '../../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { ProgramTxn, notInProgram, suspendForever } from '../../../base/kv/program-txn.ts';
 import type { Write } from '../../protocol/requests.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { PendingCommit, InFlight } from './pending-writes.ts';

@@ -6,15 +6,15 @@
  * This state is only in the leader's memory, and is rebuilt from the prepare records when a term begins. All methods
  * are synchronous.
  */
-import { must } from '../../../src/base/assert.ts';
-import { lowerBound } from '../../../src/base/collections/sorted-map.ts';
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import type { AttemptId, TxnId } from '../../../src/base/ids.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { isExistenceCheck, keyAfter, readTouches, spansOverlap } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { lowerBound } from '../../../base/collections/sorted-map.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import type { AttemptId, TxnId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { isExistenceCheck, keyAfter, readTouches, spansOverlap } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Write } from '../../protocol/requests.ts';
 
 export interface PendingCommit {

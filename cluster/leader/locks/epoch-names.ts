@@ -7,8 +7,8 @@
  * Invariant: a range that knows a name has every lock on its keys that was granted under that name. So if both halves
  * of a merge once had a name, and one has lost it in a leader failure, the merged range drops the name.
  */
-import type { Span } from '../../../src/base/span.ts';
-import { spansOverlap } from '../../../src/base/span.ts';
+import type { Span } from '../../../base/span.ts';
+import { spansOverlap } from '../../../base/span.ts';
 import type { EpochName } from '../../replica/transferred-locks.ts';
 
 /** How many epoch numbers each range has. They wrap around, but not within the lifetime of a transaction. */

@@ -17,17 +17,17 @@
  * The reply's grant names the transaction's lock epoch. If a request times out or is cancelled, the locks that it
  * already took stay with the transaction.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import { txnNode } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanCovers } from '../../../src/base/span.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, TS_ZERO } from '../../../src/base/timestamp.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanCovers } from '../../../base/span.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   BlockersRequest,
   CheckGrantRequest,
@@ -38,8 +38,8 @@ import type {
   ReleaseRequest,
   UnlockRequest,
 } from '../../protocol/requests.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
 import {
   areStillUnchanged,
   areUnchanged,

@@ -22,16 +22,16 @@
  * only from when a transaction requests the fence (`claimTable`) until the fence has no holders or waiters. At other
  * times they cost nothing.
  */
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import { assert, must } from '../../../src/base/assert.ts';
-import type { NodeId, TxnId } from '../../../src/base/ids.ts';
-import { txnNode } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains, spansOverlap } from '../../../src/base/span.ts';
-import { isFenceKey } from '../../../src/base/kv/keyspace.ts';
-import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { excludes, includes } from '../../../src/base/kv/lock-strength.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import { assert, must } from '../../../base/assert.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains, spansOverlap } from '../../../base/span.ts';
+import { isFenceKey } from '../../../base/kv/keyspace.ts';
+import type { LockQueue } from '../../../base/kv/lock-queue.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes, includes } from '../../../base/kv/lock-strength.ts';
 import type { LockWaits } from '../../protocol/requests.ts';
 import type {
   EpochName,

@@ -3,10 +3,10 @@
  * split carry the locks in their log entry. Both ranges of a merge are led by the same node, so the locks are passed in
  * memory, and the right range keeps its own until it is removed.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { isFenceKey, tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { isFenceKey, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { fenceBefore } from '../../replica/apply.ts';
 import type { TransferredLocks } from '../../replica/transferred-locks.ts';
 import type { Replica } from '../../replica/replica.ts';

@@ -10,12 +10,12 @@
  * A leader of the previous release takes row locks instead, up to its limit. It does not inherit a transaction that has
  * span locks, and so rejects that transaction's commit.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter, spanContains, spansOverlap } from '../../../src/base/span.ts';
-import { indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { excludes } from '../../../src/base/kv/lock-strength.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, spanContains, spansOverlap } from '../../../base/span.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { SpanLock } from '../../replica/transferred-locks.ts';
 
 /**

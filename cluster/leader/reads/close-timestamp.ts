@@ -10,8 +10,8 @@
  *
  * Closing needs neither a lease nor a log entry, so it adds no cost to idle ranges.
  */
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { LogPosition } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { closedPositionFor } from './eval-read.ts';

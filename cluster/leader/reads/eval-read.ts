@@ -12,16 +12,16 @@
  * A transaction's first read can also take its snapshot here (TXN-1). If the gateway and this node are a majority of
  * the acceptors, the snapshot is this node's clock, forwarded to the gateway's.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { isExistenceCheck, spanCovers } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { isExistenceCheck, spanCovers } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
 import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
 import type {
   GetRequest,

@@ -6,11 +6,11 @@
  * Latest reads are counted per range, not per key. If none has arrived since the last completed gather began, a write
  * needs no new gather. A new leader's initial gather covers the reads that earlier leaders served.
  */
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains, spansOverlap } from '../../../src/base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains, spansOverlap } from '../../../base/span.ts';
 
 export interface GuardedKeys {
   readonly keys: readonly Key[];

@@ -6,12 +6,12 @@
  * Every read that the record lacks is at or below its floor. A latest read has no timestamp. It counts as infinitely
  * late until a gather has covered it, and then as a read at the result of that gather (TXN-5).
  */
-import type { TxnId } from '../../../src/base/ids.ts';
-import { TABLES_SPAN } from '../../../src/base/kv/keyspace.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { lowerBound } from '../../../src/base/collections/sorted-map.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, addMs, maxTimestamp } from '../../../src/base/timestamp.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { TABLES_SPAN } from '../../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { lowerBound } from '../../../base/collections/sorted-map.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, addMs, maxTimestamp } from '../../../base/timestamp.ts';
 
 /** At this size, the older half of the record is folded into the floor. */
 const RECORD_BYTES_MAX = 512 << 10;

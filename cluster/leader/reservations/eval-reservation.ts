@@ -5,15 +5,15 @@
  * read, it then takes the snapshot as usual. Otherwise it reads at the leader's clock if the data is newer than the
  * snapshot, and the gateway tries to move the snapshot there (TXN-13). Either way it is an ordinary snapshot read.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import { must } from '../../../src/base/assert.ts';
-import { lazy } from '../../../src/base/lazy.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { intersectSpans, pointSpan, spanCovers } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
-import { tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import { must } from '../../../base/assert.ts';
+import { lazy } from '../../../base/lazy.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { intersectSpans, pointSpan, spanCovers } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import { tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import type { GetRequest, RangeReply, Reservation, ScanRequest } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
 import { coveredPart, readWaitMaxMs } from '../../protocol/reservations.ts';

@@ -1,9 +1,9 @@
 /** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22). */
-import type { TxnId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter, spanContains, spansOverlap } from '../../../src/base/span.ts';
-import type { FilterBudget } from '../../../src/base/kv/read-filter.ts';
-import type { ReservationMode } from '../../../src/base/kv/read-advisor.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter, spanContains, spansOverlap } from '../../../base/span.ts';
+import type { FilterBudget } from '../../../base/kv/read-filter.ts';
+import type { ReservationMode } from '../../../base/kv/read-advisor.ts';
 
 /** Two claims that share more keys than this conflict whatever their filters say, unless one is restricted. */
 const FILTERED_KEYS_MAX = 256;

@@ -14,12 +14,12 @@
  * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts. For a read, that time starts again
  *   whenever its queue advances.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { TxnId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Span } from '../../../src/base/span.ts';
-import type { Env, Timer } from '../../../src/base/env/env.ts';
-import { FILTER_STEPS_MAX } from '../../../src/base/kv/read-filter.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Env, Timer } from '../../../base/env/env.ts';
+import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/requests.ts';
 import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';

@@ -1,6 +1,6 @@
 /** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import { excludes } from '../../../src/base/kv/lock-strength.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockRequest, RangeReply, Write } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob, CommitWait } from '../commit/commit-job.ts';

@@ -2,7 +2,7 @@
  * Finds cycles among the waits of one range, for the reservation table. The waits must not change while a graph is in
  * use. If there is no cycle, all searches together visit each transaction once.
  */
-import type { TxnId } from '../../../src/base/ids.ts';
+import type { TxnId } from '../../../base/ids.ts';
 
 export class WaitGraph {
   readonly #blockersOf: (txnId: TxnId) => readonly TxnId[];

@@ -1,5 +1,5 @@
 /** Plain data types for the planner: its input, a view of the cluster, and its output, the steps to execute. */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeFacts } from '../range-facts.ts';
 import type { SplitLimits } from '../split-decider.ts';

@@ -6,7 +6,7 @@
  * are the transfer targets reported by its leader. For other ranges, they are the voters in the table's preferred
  * location.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { Lead, RangeView } from './cluster-view.ts';
 import { isStaying } from './cluster-view.ts';
 import type { Plan } from './plan.ts';

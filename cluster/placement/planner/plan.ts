@@ -3,8 +3,8 @@
  * the running ones have finished. It also tracks the limits: one step per range, and only a few moves at a time, so
  * that rebalancing leaves disk and network bandwidth for clients.
  */
-import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import { KEY_MIN } from '../../../src/base/span.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { KEY_MIN } from '../../../base/span.ts';
 import { isSettled } from '../../protocol/range-descriptor.ts';
 import type { ClusterView, NodeView, RangeView, Step } from './cluster-view.ts';
 import { hasDiskSpace, isStaying, rangesOf } from './cluster-view.ts';

@@ -3,7 +3,7 @@
  * closest to losing their majority come first. A replica on a dead or leaving node is removed only if a new one
  * replaces it, or if the range has enough replicas without it. A node that is only down keeps its replicas.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { Move, RangeView } from './cluster-view.ts';
 import { isStaying } from './cluster-view.ts';
 import type { Plan } from './plan.ts';

@@ -4,7 +4,7 @@
  * worse. Each balancing move must reduce the imbalance by more than sizes and loads fluctuate, so that replicas do not
  * move back and forth. These moves leave capacity for repairs.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { Move, NodeView, RangeView } from './cluster-view.ts';
 import { hasDiskSpace } from './cluster-view.ts';
 import type { Plan } from './plan.ts';

@@ -1,5 +1,5 @@
 /** Pure functions that describe, for users, what is wrong with a range's replicas and what will happen next. */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { ReplicaSet } from '../../protocol/range-descriptor.ts';
 import type { NodeView } from './cluster-view.ts';
 import { hasDiskSpace, isStaying } from './cluster-view.ts';

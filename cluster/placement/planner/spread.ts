@@ -6,7 +6,7 @@
  * 2. How many of the table's preferred leader locations, in order, have no voter.
  * 3. The number of leading locality labels that voter pairs share.
  */
-import { isAt } from '../../../src/base/kv/leader-preference.ts';
+import { isAt } from '../../../base/kv/leader-preference.ts';
 import type { NodeView } from './cluster-view.ts';
 
 /** Factor between criteria. It is larger than any total that the less important criteria can reach. */

@@ -1,5 +1,5 @@
 /** The rounds of the quorum clock. Both the request and the reply consist of a round number and a timestamp. */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { BodyCodec } from '../../transport/body-codec.ts';
 
 export interface RoundRequest {

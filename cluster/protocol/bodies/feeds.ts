@@ -1,8 +1,8 @@
 /** The pulls of change feeds. Leaders keep no subscriptions: each pull says how far its reader has come. */
-import { ByteReader, type ByteWriter } from '../../../src/base/bytes.ts';
-import { rankOfChange, type FeedChange } from '../../../src/base/kv/kv-feed.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
+import { rankOfChange, type FeedChange } from '../../../base/kv/kv-feed.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 /** The longest time for which a node holds a pull that has nothing to report. */
 export const HOLD_MS = 500;

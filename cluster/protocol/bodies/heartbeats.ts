@@ -1,6 +1,6 @@
 /** Periodic messages that cover many ranges: coalesced heartbeats (LEASE-6) and closed timestamps (TXN-19). */
-import type { RangeId } from '../../../src/base/ids.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { RangeId } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 /** A leader's proposal to quiesce a range, with its term and last log index. */
 export type QuiesceOffer = readonly [id: RangeId, term: number, index: number];

@@ -1,5 +1,5 @@
 /** The messages that detect deadlocks and abandoned locks. */
-import type { NodeId, TxnId } from '../../../src/base/ids.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
 import type { LockWaits } from '../requests.ts';
 
 /** The lock waits of one gateway's transactions. */

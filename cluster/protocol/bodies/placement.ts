@@ -1,8 +1,8 @@
 /** The messages that find, move and describe ranges. Those of the survey are in `survey.ts`. */
-import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import type { LiveSize } from '../../../src/base/span-measure.ts';
-import type { Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import type { LiveSize } from '../../../base/span-measure.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../range-descriptor.ts';
 import type { LogPosition } from '../requests.ts';
 

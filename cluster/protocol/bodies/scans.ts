@@ -1,8 +1,8 @@
 /** The steps of distributed scans, which run a plan fragment over part of a range. */
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { ScannedRows } from '../../../src/base/kv/scan-programs.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { ScannedRows } from '../../../base/kv/scan-programs.ts';
 
 export interface ScanStep {
   readonly program: Uint8Array;

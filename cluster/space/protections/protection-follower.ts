@@ -8,27 +8,22 @@
  * read is repeated while the cluster version is too low. The limit applies then too, because another node may already
  * have seen the version rise and created a protection.
  */
-import type { Env } from '../../../src/base/env/env.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { FeedBatch } from '../../../src/base/kv/kv-feed.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { FeedBatch } from '../../../base/kv/kv-feed.ts';
 import {
   PROTECTIONS_SPAN,
   decodeProtection,
   protectionOwnerOf,
   type ProtectionRow,
   type ProtectionRows,
-} from '../../../src/base/kv/protection-rows.ts';
-import { ScratchError } from '../../../src/base/scratch.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { spansOverlap, type Span } from '../../../src/base/span.ts';
-import {
-  TS_ZERO,
-  maxTimestamp,
-  minTimestamp,
-  type Timestamp,
-} from '../../../src/base/timestamp.ts';
-import { SINCE } from '../../../src/base/version.ts';
+} from '../../../base/kv/protection-rows.ts';
+import { ScratchError } from '../../../base/scratch.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { spansOverlap, type Span } from '../../../base/span.ts';
+import { TS_ZERO, maxTimestamp, minTimestamp, type Timestamp } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 
 export interface FollowerPorts {
   readonly env: Env;

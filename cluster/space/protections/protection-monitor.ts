@@ -10,18 +10,18 @@
  * The row of any other lost protection is removed after one more `--feed-retention`, which ends its warning. Each write
  * is skipped if the owner has changed the row meanwhile, so a node with outdated rows does no harm.
  */
-import type { KeptHistory } from '../../../src/base/kv/feed-status.ts';
-import type { Env } from '../../../src/base/env/env.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { KeptHistory } from '../../../base/kv/feed-status.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type {
   IdleChange,
   ProtectionRow,
   ProtectionRows,
-} from '../../../src/base/kv/protection-rows.ts';
-import { TICKS_PER_MS, type Timestamp } from '../../../src/base/timestamp.ts';
+} from '../../../base/kv/protection-rows.ts';
+import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
 import { AgeMarks } from '../../replica/age-marks.ts';
 import type { ProtectionFollower } from './protection-follower.ts';
-import { isSlotProtection } from '../../../src/base/kv/protections.ts';
+import { isSlotProtection } from '../../../base/kv/protections.ts';
 
 export interface MonitorPorts {
   readonly env: Env;

@@ -3,8 +3,8 @@
  * quiescent ranges, and gets one answer. That pair replaces the Raft heartbeats of all those ranges. Both messages list
  * only changes, so a node that misses one wakes all the ranges.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { Env, Random } from '../../../src/base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { Env, Random } from '../../../base/env/env.ts';
 import type { Transport } from '../../transport/transport.ts';
 
 export interface HeartbeatPorts {

@@ -5,8 +5,8 @@
  * wakes, it is given the ticks since the last coalesced heartbeat, and so honors the lease as if that had been its own
  * heartbeat. The leader always learns of the wake-up: the next answer lists the range or belongs to a new session.
  */
-import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { RaftGroup } from '../raft-group.ts';
 import type {
   CoalescedHeartbeat,

@@ -7,9 +7,9 @@
  *
  * A range quiesces only if its live followers answer coalesced heartbeats. Otherwise they keep getting ordinary ones.
  */
-import type { NodeId, RangeId } from '../../../src/base/ids.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
 import { isSettled } from '../../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../raft-group.ts';
 import type {

@@ -8,7 +8,7 @@
  * disconnects or reconnects, the ranges led here that have a replica on it wake. A node that discovers that it has lost
  * data wakes all its ranges.
  */
-import type { NodeId, RangeId } from '../../../src/base/ids.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { nextCampaigners } from '../campaigns.ts';
 import type { RaftGroup } from '../raft-group.ts';

@@ -5,7 +5,7 @@
  *
  * Until this pass has run, a scan of a table with policies returns no rows (`NOT_YET_CHECKED`).
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Change, MergeStep, PolicyCheck } from '../../algebra/change.ts';
 import { stepsOfChange } from '../../algebra/change-parts.ts';
 import type { Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';

@@ -1,5 +1,5 @@
 /** Binds calls of functions, aggregates and window functions. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { AggregateCallRel, SortKeyRel, WindowCallRel } from '../../algebra/rel.ts';
 import { callDetail, scalarKey } from '../../algebra/scalar-key.ts';

@@ -2,7 +2,7 @@
  * Inlines SQL functions whose body is a single expression, as long as this does not change the result. Inlining lets
  * the optimizer fold the body's constants and use indexes for its conditions.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import {
   looksUpObjectNames,

@@ -2,7 +2,7 @@
  * Binds ordered-set and hypothetical-set aggregates, such as `percentile_cont(0.5) WITHIN GROUP (ORDER BY x)` and
  * `rank(7) WITHIN GROUP (...)`.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { AggregateCallRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError, undefinedFunction } from '../../errors/sql-error.ts';

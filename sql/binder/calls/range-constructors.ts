@@ -2,7 +2,7 @@
  * Binds calls of the constructor functions of user-defined range and multirange types. A constructor has the name of
  * its type.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { undefinedFunction } from '../../errors/sql-error.ts';
 import { constructorsOf } from '../../functions/groups/ranges.ts';

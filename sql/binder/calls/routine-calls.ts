@@ -3,7 +3,7 @@
  * are looked up only in three cases: the catalog reports the name as overloaded (system-overloads.ts), no built-in
  * overload matches, or the built-in function belongs to an extension.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { SetCallRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { hasSubquery } from '../../algebra/walk.ts';

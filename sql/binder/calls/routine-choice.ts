@@ -2,7 +2,7 @@
  * Overload resolution for user-defined routines. Candidates are selected by the number and names of the arguments, and
  * then by their types.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { currentType } from '../../catalog/types/row-types.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';

@@ -4,7 +4,7 @@
  * in arguments run first (PostgreSQL manual, section 38.5.9).
  */
 import type { SetCalls } from '../scope.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { scalarKey } from '../../algebra/scalar-key.ts';

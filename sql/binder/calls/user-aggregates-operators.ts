@@ -3,7 +3,7 @@
  * `array_agg` does, honoring DISTINCT, ORDER BY, FILTER and OVER. Its transition and final functions run over those
  * rows when the result is needed.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { isVolatile } from '../../algebra/walk.ts';
 import type { Callee } from '../../catalog/routines/derived-routines.ts';

@@ -7,7 +7,7 @@ import { bindDelete, bindUpdate } from './changes.ts';
 import { bindInsert } from './insert.ts';
 import { bindMerge } from './merge.ts';
 import type { Scope } from '../scope.ts';
-import { runToCompletion } from '../../../src/base/work.ts';
+import { runToCompletion } from '../../../base/work.ts';
 
 /**
  * Binds an INSERT, UPDATE, DELETE or MERGE. `around` is the scope of the enclosing WITH clause, if the statement is a

@@ -33,7 +33,7 @@ import { requireUpdatableQuery } from './view-writes.ts';
 import { inView } from '../queries/views.ts';
 import { isPartitioned, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { hiddenTargetColumns } from '../queries/inheritance.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import { hasInsteadOf } from '../../catalog/tables/triggered-views.ts';
 import { insteadTarget } from './instead-targets.ts';

@@ -1,5 +1,5 @@
 /** Binds UPDATE and DELETE, and the parts that they share with INSERT (insert.ts): SET, RETURNING and view checks. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Assignment, DeleteChange, PolicyCheck, UpdateChange } from '../../algebra/change.ts';
 import type { LockRel, ProjectItem, Rel } from '../../algebra/rel.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

@@ -3,7 +3,7 @@
  * from. UPDATE and DELETE then look up the key of the last fetched row. As in PostgreSQL, this works for the tables
  * that the query locks or, if it locks none, for a single table that is read without sorting.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';

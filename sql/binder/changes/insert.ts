@@ -1,5 +1,5 @@
 /** Binds INSERT: target columns, source rows, defaults and ON CONFLICT. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { implies } from '../../algebra/implication.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { ConflictRule, InsertChange } from '../../algebra/change.ts';
@@ -45,7 +45,7 @@ import type { Placed } from '../expressions/coerce.ts';
 import { expandedFields } from '../expressions/rows.ts';
 import { typesOfIndex } from '../../catalog/types/embedded-types.ts';
 import { withTypeSchemas } from '../type-schemas.ts';
-import type { Work } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
 import { samplesOf } from '../expressions/long-lists.ts';
 import { unevenRow } from '../queries/values.ts';
 import { rejectCtid } from '../ctid-column.ts';

@@ -2,7 +2,7 @@
  * Binds a view as the target of a change that INSTEAD OF triggers carry out. The rows to change come from the view's
  * query.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ProjectRel, Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';

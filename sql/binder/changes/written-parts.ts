@@ -13,7 +13,7 @@ import type { BindContext } from '../bind-context.ts';
 import { callOf } from '../calls/call-of.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { fieldAt } from '../expressions/rows.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { withDomainChecks } from '../expressions/domain-values.ts';
 
 export function isPartOfColumn({ subscripts, field }: TargetColumn): boolean {

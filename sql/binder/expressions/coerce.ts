@@ -30,7 +30,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { BindContext } from '../bind-context.ts';
 import { withOidNames } from '../named-oids.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { isSameLayout } from '../../types/user-types.ts';
 import { ROW, callOf, rowOfType } from '../calls/call-of.ts';
 import { asBaseValue, withDomainChecks, isChecked } from './domain-values.ts';

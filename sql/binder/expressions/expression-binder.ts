@@ -4,7 +4,7 @@
  * text.
  */
 import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/types/collations.ts';
-import { must, unreachable } from '../../../src/base/assert.ts';
+import { must, unreachable } from '../../../base/assert.ts';
 import type { ChainStep, Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveUnary } from '../../functions/operators/operators.ts';

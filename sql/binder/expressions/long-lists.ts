@@ -4,7 +4,7 @@
  * uses the result. Since that result comes from an abandoned attempt, it is kept only if it consists of constants,
  * which depend on no binder state.
  */
-import type { Work } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { operandsOf } from '../../algebra/walk.ts';
 import type { Expr } from '../../parser/ast/ast.ts';

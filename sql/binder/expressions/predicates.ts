@@ -1,5 +1,5 @@
 /** Binds predicates and subquery expressions: row comparisons, IN, LIKE, ANY and ALL, EXISTS, and scalar subqueries. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Rel, RelColumn } from '../../algebra/rel.ts';
 import type { BinaryScalar, Scalar, SubqueryScalar } from '../../algebra/scalar.ts';
 import { columnsIn, isVolatile } from '../../algebra/walk.ts';
@@ -36,7 +36,7 @@ import type { FieldPair } from './row-comparisons.ts';
 import { fieldPairs, requireRowOperator, rowComparison } from './row-comparisons.ts';
 import { fieldAt, isRowNull, rowFields, rowOf } from './rows.ts';
 import { isAnonymous } from '../../types/records/mixed-records.ts';
-import type { Work } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
 import { withDomainChecks } from './domain-values.ts';
 import { boundAhead, isLiteral } from './long-lists.ts';
 

@@ -3,7 +3,7 @@
  * each pair with its own operator. The result is NULL if a NULL field leaves the comparison undecided. Composite values
  * follow different rules (row-operators.ts).
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { BinaryScalar, Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { BinaryImpl } from '../../functions/function-types.ts';

@@ -1,5 +1,5 @@
 /** Binds composite values: whole-row references, ROW(...) constructors, and access to their fields. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';

@@ -11,7 +11,7 @@ import { displayName } from '../../types/type-registry.ts';
 import { fieldsOf, recordOf } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { ValueCheck } from '../../functions/value-checks.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -2,7 +2,7 @@
  * Binds functions in FROM, including ROWS FROM with several functions that run in lockstep. Composite results are
  * expanded into columns.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { FunctionRel, ProjectItem, Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';

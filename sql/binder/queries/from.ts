@@ -1,5 +1,5 @@
 /** Binds the FROM clause: tables, subqueries, functions and joins, and the names that they bring into scope. */
-import { must, unreachable } from '../../../src/base/assert.ts';
+import { must, unreachable } from '../../../base/assert.ts';
 import type { ColumnScalar, Scalar } from '../../algebra/scalar.ts';
 import type { JoinRel, ProjectItem, Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';

@@ -2,7 +2,7 @@
  * Binds GROUP BY and aggregation. It determines the grouping expressions, and checks that expressions evaluated after
  * grouping use only those and aggregates (error 42803).
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnId, ColumnScalar, Scalar } from '../../algebra/scalar.ts';
 import type {
   AggregateCallRel,

@@ -2,9 +2,9 @@
  * Binds scans of inheritance and partition trees, and the `tableoid` system column. The name of a parent table includes
  * its descendants unless ONLY is specified.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';

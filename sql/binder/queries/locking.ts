@@ -4,7 +4,7 @@
 import type { LockTarget, Rel, ScanRel } from '../../algebra/rel.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { includes } from '../../../src/base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -4,7 +4,7 @@
  * tree with relations qualified by schema, columns qualified by alias, and `*` and NATURAL expanded. `uses` returns the
  * objects that the text depends on.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { RelColumn } from '../../algebra/rel.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import type { RelationDescriptor, ViewUse } from '../../catalog/descriptors.ts';

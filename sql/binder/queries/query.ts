@@ -2,7 +2,7 @@
  * Binds a query: WITH, VALUES, set operations, ORDER BY on their output, and LIMIT. A single SELECT is bound in
  * select.ts.
  */
-import { must, unreachable } from '../../../src/base/assert.ts';
+import { must, unreachable } from '../../../base/assert.ts';
 import { withNamedOids } from '../named-oids.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { columnsIn } from '../../algebra/walk.ts';

@@ -3,7 +3,7 @@
  * PostgreSQL's terms, the sequence column orders the rows depth-first or breadth-first, the path column lists the rows
  * visited so far, and the mark column flags a row that is already on its path, which stops the recursion there.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ProjectItem, Rel, RelColumn } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';

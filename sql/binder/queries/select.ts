@@ -1,5 +1,5 @@
 /** Binds one SELECT, from FROM through DISTINCT and ORDER BY. LIMIT and set operations are bound in query.ts. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { LockTarget, ProjectItem, Rel, RelColumn, SortKeyRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';

@@ -3,7 +3,7 @@
  * sample, so REPEATABLE returns the same rows until they change. SYSTEM samples single rows like BERNOULLI, whereas
  * PostgreSQL samples whole blocks.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Rel, ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError } from '../../errors/sql-error.ts';

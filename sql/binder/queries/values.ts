@@ -1,7 +1,7 @@
 /** Binds VALUES as a query. The rows of `INSERT ... VALUES` take their types from the table instead (see insert.ts). */
-import { must } from '../../../src/base/assert.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { runToCompletion } from '../../../src/base/work.ts';
+import { must } from '../../../base/assert.ts';
+import type { Work } from '../../../base/work.ts';
+import { runToCompletion } from '../../../base/work.ts';
 import type { Rel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

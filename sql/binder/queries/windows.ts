@@ -4,7 +4,7 @@
  * HAVING.
  */
 import type { WindowCallParts, WindowCalls } from '../scope.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type {
   FrameBoundRel,
   FrameRel,

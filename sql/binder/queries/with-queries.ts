@@ -4,7 +4,7 @@
  * locks rows runs once for all of its readers (PostgreSQL manual, section 7.8.3). A data-modifying CTE runs exactly
  * once, even if it is never read.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Rel, SharedQuery } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import { canRepeat, mapInputs, mapScalars, rewriteScalar } from '../../algebra/walk.ts';

@@ -2,12 +2,12 @@
  * An inheritance or partition tree as one statement sees it: a root table, its descendants, and the mapping of their
  * columns to the root's.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { serializationFailure } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { sameType } from '../../types/sql-type.ts';
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { PartitionPlacement } from './inheritance.ts';
 
 export interface Member {

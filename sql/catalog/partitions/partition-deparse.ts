@@ -1,5 +1,5 @@
 /** Deparses partition keys, bounds and constraints to SQL text. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { quoteIdentifier, quoteLiteral } from '../../parser/print/print.ts';
 import type { FormatContext } from '../../types/format-context.ts';

@@ -3,10 +3,10 @@
  * of a virtual index on the partition key, so the code that computes index spans can also prune partitions. A partition
  * is identified by its position in the list of bounds.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KeyColumn, KeyDecoder, KeyEncoder } from '../../rowcodec/row-key.ts';
 import { compileKeyDecoder, compileKeyEncoder, encodeKeyPiece } from '../../rowcodec/row-key.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';

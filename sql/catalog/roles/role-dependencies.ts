@@ -10,7 +10,7 @@
  * COMMIT replays both in their original order on the version that it reads within the transaction. The transaction thus
  * has the same effect as if it had run on that version (role-commit.ts).
  */
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { RolesDescriptor } from './roles-descriptor.ts';
 

@@ -4,12 +4,12 @@
  * The committed changes are guessed from the cache invalidations that the node has seen. An invalidation can be lost,
  * so the guess is then verified: the rest of the catalog must be unchanged between the two snapshots.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_KEYS } from './catalog-keys.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';

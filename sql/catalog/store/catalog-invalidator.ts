@@ -4,9 +4,9 @@
  * reaches a gateway that has not seen the change. A node that misses a notification must have lost its connection to
  * the sender, so a node clears its caches whenever a peer reconnects.
  */
-import { run } from '../../../src/base/steps.ts';
-import type { KvClient, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { run } from '../../../base/steps.ts';
+import type { KvClient, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
 import { newestAnywhere, newestIn } from './txn-catalog.ts';

@@ -27,9 +27,9 @@
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on
  * cluster-wide objects are stored in the first database. Names are UTF-8 and never contain 0x00.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import { CATALOG_SPAN, encodeId } from '../../../src/base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import { CATALOG_SPAN, encodeId } from '../../../base/kv/keyspace.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 
 const ROOT = CATALOG_SPAN.start;

@@ -23,7 +23,7 @@ import { typesEmbeddedIn } from '../types/embedded-types.ts';
 import { isExclusion } from '../tables/exclusion.ts';
 import { isSearchObject } from '../types/search-objects.ts';
 import { routinesAmong } from '../routines/called-routines.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { RoutineDescriptor } from '../routines/routines.ts';
 
 const FORMAT = 1;

@@ -10,13 +10,13 @@
  * created is found. Temporary objects come from the session's store, and changing them does not count as a schema
  * change.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { keyAfter } from '../../../base/span.ts';
+import { wait } from '../../../base/steps.ts';
+import { SINCE } from '../../../base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';

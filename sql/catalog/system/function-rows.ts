@@ -1,5 +1,5 @@
 /** The built-in rows of pg_proc: the functions that SQL can call, and the input and output functions of types. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { aggregateSignatures } from '../../functions/aggregates/aggregates.ts';
 import type { Signature } from '../../functions/function-types.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';

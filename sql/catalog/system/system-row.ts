@@ -2,7 +2,7 @@
  * A compact notation for pg_catalog rows: an object keyed by column name that lists only the columns with meaningful
  * values. An omitted column is NULL or, if it is NOT NULL, the zero value of its type: 0, false or an empty string.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

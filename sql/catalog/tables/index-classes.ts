@@ -1,5 +1,5 @@
 /** Resolves and validates the operator classes of an index's columns. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../descriptors.ts';
 import type { OperatorClass } from './operator-classes.ts';

@@ -2,7 +2,7 @@
  * Helpers for expression indexes and partial indexes: the columns that they depend on, and the canonical text of their
  * expressions.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { IndexElement } from '../../parser/ast/ast-change.ts';

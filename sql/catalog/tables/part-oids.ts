@@ -4,7 +4,7 @@
  * without an OID gets one derived from its position. A derived OID is the same on all nodes, and becomes permanent when
  * the table is next written.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
 import type {
   IndexDescriptor,

@@ -3,7 +3,7 @@
  * be taken and restored without copying rows. Values are stored as binary strings, which need a third of the memory of
  * a Buffer.
  */
-import type { SortedMapState } from '../../../src/base/collections/sorted-map.ts';
+import type { SortedMapState } from '../../../base/collections/sorted-map.ts';
 import {
   SortedMap,
   entryAt,
@@ -11,10 +11,10 @@ import {
   moveNext,
   movePrevious,
   positionOf,
-} from '../../../src/base/collections/sorted-map.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { indexPrefixOf } from '../../../src/base/kv/keyspace.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';
+} from '../../../base/collections/sorted-map.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
 
 /** The memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 64;

@@ -5,8 +5,8 @@
  * The store is bounded by the session's memory limit. Every write of a transaction counts in full until the transaction
  * ends, because its marks may keep the replaced values alive.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../base/span.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { NameEntry } from '../store/descriptor-codec.ts';

@@ -2,12 +2,12 @@
  * Reads the single keys that are requested in one iteration of the event loop together, at one snapshot. A batch is
  * closed before its snapshot is taken, so each read is linearizable. Latest reads would starve on the revision row.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvVersion, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import { isPromise } from '../../../src/base/maybe-promise.ts';
-import { spanContains, type Key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvVersion, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import { spanContains, type Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';
 

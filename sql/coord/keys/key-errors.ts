@@ -1,5 +1,5 @@
 /** The failures of the key store. The texts are etcd's, because clients compare them. */
-import { QuorateError } from '../../../src/base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 
 const MESSAGES = {
   empty_key: 'etcdserver: key is not provided',

@@ -1,11 +1,11 @@
 /** The changes of etcd's keys as watch events. The watchers of a node share one feed, and the event objects. */
-import { must } from '../../../src/base/assert.ts';
-import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
-import type { ChangeSource, KeyedChange } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
-import { nextSteadily } from '../../../src/base/kv/steady-feed.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { FeedChange } from '../../../base/kv/kv-feed.ts';
+import type { ChangeSource, KeyedChange } from '../../../base/kv/shared-feed/change-source.ts';
+import { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
+import { nextSteadily } from '../../../base/kv/steady-feed.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { KeyEvent } from './key-requests.ts';
 import { NO_BYTES, type KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';

@@ -5,15 +5,15 @@
  * that. Backups and dumps do not have the record, so restored tables get a new origin, and with it a revision above all
  * rows. Clients with an earlier revision are told that it has been compacted.
  */
-import { must } from '../../../src/base/assert.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
-import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN, tableSpan } from '../../../src/base/kv/keyspace.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { runTransaction, type RunOptions } from '../../../src/base/kv/run-transaction.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { run } from '../../../src/base/steps.ts';
-import { addMs, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { runTransaction, type RunOptions } from '../../../base/kv/run-transaction.ts';
+import type { Key } from '../../../base/span.ts';
+import { run } from '../../../base/steps.ts';
+import { addMs, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { StorePosition } from './batched-gets.ts';
 import { Compacted } from './key-errors.ts';
 import type { KeyTables } from './key-tables.ts';

@@ -3,7 +3,7 @@
  * budget. So large responses leave room for small calls, and all calls leave room for SQL. While SQL fills the budget,
  * small calls borrow from its reserve, together as one ordinary role.
  */
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
 import { Loan } from '../../exec/memory-reserve.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 

@@ -1,10 +1,10 @@
 /** An etcd transaction as a row program, which runs and commits in one request to the leader of the keys' range. */
-import { must } from '../../../src/base/assert.ts';
-import type { KvTxn, RowProgram, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { thenMaybe, type MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { run, type Steps } from '../../../src/base/steps.ts';
-import { TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvTxn, RowProgram, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { run, type Steps } from '../../../base/steps.ts';
+import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { codecOf, type TableCodec } from '../../exec/tables/table-codec.ts';
 import { KeyError } from './key-errors.ts';

@@ -1,10 +1,10 @@
 /** The reads of the key store: of the present, of past revisions, and of this node's replica alone. */
-import { must } from '../../../src/base/assert.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { LongWork } from '../../../src/base/long-work.ts';
-import { run, wait, type Steps } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { LongWork } from '../../../base/long-work.ts';
+import { run, wait, type Steps } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { BatchedGets, type StorePosition } from './batched-gets.ts';
 import { Compacted, KeyError } from './key-errors.ts';

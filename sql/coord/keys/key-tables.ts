@@ -1,10 +1,10 @@
 /** The stored form of etcd's keys: the rows of `coord.kv` with their lease index, and the rows of `coord.kv_state`. */
-import { must } from '../../../src/base/assert.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
-import { tablePrefix } from '../../../src/base/kv/keyspace.ts';
-import type { KvRow, KvTxn, KvVersion } from '../../../src/base/kv/kv-client.ts';
-import { pointSpan, type Key, type Span } from '../../../src/base/span.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { tablePrefix } from '../../../base/kv/keyspace.ts';
+import type { KvRow, KvTxn, KvVersion } from '../../../base/kv/kv-client.ts';
+import { pointSpan, type Key, type Span } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import { indexSpan, type IndexCodec, type TableCodec } from '../../exec/tables/table-codec.ts';
 import type { Row } from '../../types/datum.ts';
 import type { KeyRange, KeyValue } from './key-requests.ts';

@@ -1,9 +1,9 @@
 /** Reads etcd's keys through a transaction. */
-import { must } from '../../../src/base/assert.ts';
-import type { KvCursor, KvRow, KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { LongWork } from '../../../src/base/long-work.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvCursor, KvRow, KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { LongWork } from '../../../base/long-work.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { KeyMemory } from './key-memory.ts';
 import type { KeyValue } from './key-requests.ts';
 import type { KeyTables } from './key-tables.ts';

@@ -3,11 +3,11 @@
  * usual reason is that the transaction fails or writes nothing, which a snapshot read confirms without delaying any
  * writer. Everything else is an ordinary transaction that first locks the revision row.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { Compacted, KeyError } from './key-errors.ts';
 import { KeyProgram, PROGRAM_RESULT_BYTES_MAX } from './key-program.ts';
 import type { KeyCaller, KeyReads } from './key-reads.ts';

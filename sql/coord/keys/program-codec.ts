@@ -2,9 +2,9 @@
  * The encoding of a transaction for a leader on another node, and of its outcome. The transaction names only single
  * keys. Its range reads are left out, because the gateway evaluates them.
  */
-import { must } from '../../../src/base/assert.ts';
-import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
 import type { Compare, KeyValue, RequestOp, TxnRequest } from './key-requests.ts';
 import { NO_BYTES, type KeyCodecs } from './key-tables.ts';
 import type { TxnOutcome } from './txn-evaluator.ts';

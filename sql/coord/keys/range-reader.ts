@@ -2,9 +2,9 @@
  * Evaluates a Range request. It counts all keys of the range, but decodes only those that can be in the result, and
  * keeps at most about twice the limit in memory.
  */
-import type { KvCursor, KvRow } from '../../../src/base/kv/kv-client.ts';
-import { spanContains, type Key, type Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { KvCursor, KvRow } from '../../../base/kv/kv-client.ts';
+import { spanContains, type Key, type Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { KeyValue, RangeRequest, RangeResponse } from './key-requests.ts';
 import { copyOf, NO_BYTES } from './key-tables.ts';
 import type { KeyView } from './key-view.ts';

@@ -1,5 +1,5 @@
 /** etcd's checks of a transaction that need no data. They cover all branches, including those that will not run. */
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { KeyError } from './key-errors.ts';
 import type { KeyRange, PutRequest, RequestOp, TxnRequest } from './key-requests.ts';
 

@@ -2,11 +2,11 @@
  * ETCD-1: every commit that changes `coord.kv` also writes the revision row. Two commits that write one key never share
  * a timestamp, so revisions are unique. The row's version timestamp at a snapshot is the revision of the store.
  */
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import type { KeyTables } from './key-tables.ts';
 

@@ -1,5 +1,5 @@
 /** What the parts of the key store need from their node. */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KeyMemory, TimePorts } from './key-memory.ts';
 
 export interface StorePorts extends TimePorts {

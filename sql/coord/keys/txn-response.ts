@@ -3,9 +3,9 @@
  * overlaid with the writes of the earlier operations. After a commit, that state is the snapshot just below its
  * timestamp.
  */
-import { must } from '../../../src/base/assert.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { spanContains } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type {
   DeleteRangeRequest,
   KeyValue,

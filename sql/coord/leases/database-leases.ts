@@ -1,12 +1,12 @@
 /** The leases of one database at one node: the calls of `Leases`, and the background work that expires them. */
-import { must } from '../../../src/base/assert.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { LongWork } from '../../../src/base/long-work.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import { LongWork } from '../../../base/long-work.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import { privilegesOfRole, type RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { SqlError } from '../../errors/sql-error.ts';

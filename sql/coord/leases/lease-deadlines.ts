@@ -2,8 +2,8 @@
  * What a node knows of the leases of one database, with the time at which each may expire. The times are those of a
  * `LeaseClock`. A timing wheel finds the leases that are due without looking at the others.
  */
-import type { Counters } from '../../../src/base/counters.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 /** A holder may count on one TTL if no node's clock runs faster than the holder's by more than this ratio allows. */
 const CLOCK_RATE_RATIO = 0.9;

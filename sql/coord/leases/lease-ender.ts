@@ -5,13 +5,13 @@
  * foreign keys, which a user's trigger or constraint can fail. The lease is then marked as ended, and loses only its
  * locks and keys. `cleanUp` deletes the rest later.
  */
-import { must } from '../../../src/base/assert.ts';
-import { cancellationOf, untilAborted } from '../../../src/base/cancellation.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { isAbort, KvError, LeaderChange, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
-import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { cancellationOf, untilAborted } from '../../../base/cancellation.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { isAbort, KvError, LeaderChange, ReadConflict } from '../../../base/kv/kv-errors.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import { maxTimestamp, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { queryCanceled } from '../../errors/sql-error.ts';
 import { KeyTables } from '../keys/key-tables.ts';
 import { deleteKeysOfLease } from '../keys/revision-row.ts';

@@ -3,17 +3,17 @@
  * clock, so a new leader does not start again. The leader of the leases' range ends a lease when its time is up. The
  * other nodes step in a little later. A node that acts wrongly is harmless, because the transaction checks COORD-1.
  */
-import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { nextSteadily } from '../../../src/base/kv/steady-feed.ts';
-import { LongWork } from '../../../src/base/long-work.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { Slots } from '../../../src/base/slots.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import { run, wait, type Steps } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { FeedChange } from '../../../base/kv/kv-feed.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import { nextSteadily } from '../../../base/kv/steady-feed.ts';
+import { LongWork } from '../../../base/long-work.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { Slots } from '../../../base/slots.ts';
+import { spanContains } from '../../../base/span.ts';
+import { run, wait, type Steps } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';

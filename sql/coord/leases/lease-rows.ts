@@ -1,6 +1,6 @@
 /** The rows of `coord.leases`, and the rules for when and by which role a lease can be used. */
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { SqlError } from '../../errors/sql-error.ts';

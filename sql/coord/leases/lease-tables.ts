@@ -1,10 +1,10 @@
 /** The tables that leases and locks use, and the transactions that a node runs on them outside any session. */
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import type { Counters } from '../../../src/base/counters.ts';
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { run, type Steps } from '../../../src/base/steps.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import { run, type Steps } from '../../../base/steps.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import type { CoordTableName } from '../coord-schema.ts';

@@ -4,11 +4,11 @@
  * A renewal reads the lease and writes its row of `coord.lease_renewals` without a lock. It never writes
  * `coord.leases`. So it does not conflict with readers of the lease.
  */
-import { must } from '../../../src/base/assert.ts';
-import { untilAborted } from '../../../src/base/cancellation.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
-import { POSTGRES_EPOCH_UNIX_MS } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import { POSTGRES_EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { putRow } from '../native-rows.ts';
 import { isLive, leaseDenied, mayUse, readLease, type Lease } from './lease-rows.ts';

@@ -2,16 +2,16 @@
  * Acquires the locks of one database, in transactions of their own. A waiter holds no transaction. It follows the feed
  * from the snapshot at which it joined the queue, and gets its token from there without another request.
  */
-import { must } from '../../../src/base/assert.ts';
-import { untilAborted } from '../../../src/base/cancellation.ts';
-import type { KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import type { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
-import type { Subscription } from '../../../src/base/kv/shared-feed/subscription.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import type { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
+import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';

@@ -2,10 +2,10 @@
  * The feed through which the lock waiters of a node learn what has happened. Its events are keyed by the waiter that
  * they concern, so a hand-over wakes one waiter.
  */
-import type { FeedChange } from '../../../src/base/kv/kv-feed.ts';
-import type { KeyedChange } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
-import { pointSpan, spanContains, type Key, type Span } from '../../../src/base/span.ts';
+import type { FeedChange } from '../../../base/kv/kv-feed.ts';
+import type { KeyedChange } from '../../../base/kv/shared-feed/change-source.ts';
+import { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
+import { pointSpan, spanContains, type Key, type Span } from '../../../base/span.ts';
 import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';
 import { readClaim } from './lock-queue.ts';
 

@@ -6,10 +6,10 @@
  * Joining a queue and releasing a lock do not conflict. A release can therefore miss a waiter that is just joining, and
  * leave the lock free. That waiter learns of it from the feed (database-locks.ts), and calls `grantIfFree`.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import { IndexCodec, indexSpan, keyColumnsOf } from '../../exec/tables/table-codec.ts';

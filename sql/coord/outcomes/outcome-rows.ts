@@ -3,10 +3,10 @@
  * without a row commits a tombstone. Each reads the key's absence first, so at most one of them commits. Neither takes
  * a lock, so a question never waits for a session.
  */
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 
 /** The time for which an outcome is guaranteed to be kept. */

@@ -5,15 +5,15 @@
  * The age of a row is measured from its commit timestamp to a snapshot, so no single wall clock decides (CLOCK-4). If
  * the cluster's clock jumps forward, the sweeper follows it only at the rate of this node's monotonic clock.
  */
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import { run } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { addMs, minTimestamp } from '../../../src/base/timestamp.ts';
-import { must } from '../../../src/base/assert.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import { run } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { addMs, minTimestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { CoordDatabase } from '../coord-tables.ts';
 import { newestCoordTable } from '../coord-tables.ts';

@@ -2,7 +2,7 @@
  * Translates a schema change of a watched table into events. Attaching, detaching, dropping or truncating a partition
  * changes the table's contents without writing its rows, so those rows are read and reported as inserts or deletes.
  */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';

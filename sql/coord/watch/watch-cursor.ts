@@ -2,11 +2,11 @@
  * One client's position in the feed of its tables. It collects the events that match the client's prefixes, and hands
  * them out in whole revisions.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import type { Subscription } from '../../../src/base/kv/shared-feed/subscription.ts';
-import { KEY_MAX, KEY_MIN, prefixSpan, type Key, type Span } from '../../../src/base/span.ts';
-import { TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
+import { KEY_MAX, KEY_MIN, prefixSpan, type Key, type Span } from '../../../base/span.ts';
+import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { errorOfEvent, revisionTooLarge } from './watch-errors.ts';
 import type { WatchEvent } from './watch-event.ts';
 import type { WatchMemory } from './watch-memory.ts';

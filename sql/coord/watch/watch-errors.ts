@@ -1,5 +1,5 @@
 /** The errors that end a watch. */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { WatchEvent } from './watch-event.ts';

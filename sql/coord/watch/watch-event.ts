@@ -2,9 +2,9 @@
  * The events of a watch. Their key encodes the row's primary key by value, without a table id, a direction or a
  * collation. So it is the same in all partitions, it survives TRUNCATE, and a text prefix is a span.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KeyedChange } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { KEY_MIN, type Key } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { KeyedChange } from '../../../base/kv/shared-feed/change-source.ts';
+import { KEY_MIN, type Key } from '../../../base/span.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowChange } from '../../feed/row-change.ts';

@@ -2,9 +2,9 @@
  * The feed that all watches of one set of tables share on a node. It outlives their calls. The cursor of a client that
  * is catching up is parked between its calls, so that the next call does not start the scan again.
  */
-import { LINGER_MS, type Timer } from '../../../src/base/kv/shared-feed/change-source.ts';
-import { SharedFeed } from '../../../src/base/kv/shared-feed/shared-feed.ts';
-import { minTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { LINGER_MS, type Timer } from '../../../base/kv/shared-feed/change-source.ts';
+import { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
+import { minTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { spanOfPrefixes, WatchCursor, type CursorPorts, type Prefixes } from './watch-cursor.ts';
 import { cannotResume } from './watch-errors.ts';
 import type { WatchEvent } from './watch-event.ts';

@@ -2,11 +2,11 @@
  * The feed of events for a set of watched tables. It reads a row feed over the tables and their descendants, and opens
  * another one after each commit that changes which descendants there are.
  */
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import type { ChangeBatch, ChangeSource } from '../../../src/base/kv/shared-feed/change-source.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { ChangeBatch, ChangeSource } from '../../../base/kv/shared-feed/change-source.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 import type { RowChange } from '../../feed/row-change.ts';

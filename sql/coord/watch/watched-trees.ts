@@ -1,7 +1,7 @@
 /** The watched tables at one timestamp, each with the partitions and children that store its rows. */
-import { must } from '../../../src/base/assert.ts';
-import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { childIdsOf, ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { DatabaseKeys } from '../../catalog/store/catalog-keys.ts';

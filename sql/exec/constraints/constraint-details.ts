@@ -3,7 +3,7 @@
  * an error, and it prints only those that the statement's user may read or has supplied. A detail is therefore safe
  * wherever the error goes: to the client, to a PL/pgSQL handler, or into another error.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { PrivilegeContext } from '../../algebra/evaluation-types.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';

@@ -1,8 +1,8 @@
 /** Builds the error for two rows that violate an exclusion constraint. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { asWritten } from '../../catalog/tables/exclusion.ts';
 import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { SqlError } from '../../errors/sql-error.ts';

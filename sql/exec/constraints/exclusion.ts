@@ -11,12 +11,12 @@
  * With other operators, the check reads all entries that the `=` columns and the next column do not rule out. Geometric
  * types have no order, so for them it scans the table.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { prefixEnd, prefixSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvReads, KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { prefixEnd, prefixSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvReads, KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
 import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { resolveBinary } from '../../functions/operators/operators.ts';

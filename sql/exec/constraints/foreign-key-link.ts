@@ -2,8 +2,8 @@
  * A foreign key, bound to specific versions of its two tables. It maps a referencing row to the unique index key of the
  * referenced row, and a referenced row to the index span that holds its referencing rows.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { must } from '../../../src/base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { must } from '../../../base/assert.ts';
 import type {
   ForeignKeyDescriptor,
   IndexDescriptor,
@@ -24,9 +24,9 @@ import type { DetailContext } from './constraint-details.ts';
 import { keyText } from './constraint-details.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
 import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from '../tables/table-codec.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { FencedKey, KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { FencedKey, KvTxn } from '../../../base/kv/kv-client.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecsOf, leafFor } from '../tables/partition-routes.ts';

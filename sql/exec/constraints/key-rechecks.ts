@@ -3,11 +3,11 @@
  * is queued as an event, which later checks whether the conflict still exists. That check joins the read set, so a
  * concurrent transaction that adds a conflicting row causes a serialization conflict.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { uniqueViolation } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';

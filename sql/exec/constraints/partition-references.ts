@@ -3,11 +3,11 @@
  * that partition's part of the unique index. Changes to the rows of a partition are reported to its ancestors, as if
  * they had happened there.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import {

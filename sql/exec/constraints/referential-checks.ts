@@ -7,10 +7,10 @@
  * The referenced row is read only as an existence check, like `FOR KEY SHARE` (TXN-18). Transactions that reference the
  * same row therefore do not conflict.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { FencedKey } from '../../../src/base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { FencedKey } from '../../../base/kv/kv-client.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Deferral } from './deferred-constraints.ts';
 import type { ForeignKeyLink, Reference } from './foreign-key-link.ts';

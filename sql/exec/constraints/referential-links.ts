@@ -2,8 +2,8 @@
  * Finds the foreign keys from and to a table, and makes sure that the descriptors of the two tables are consistent with
  * each other.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';

@@ -6,9 +6,9 @@
  * triggers/.
  */
 import type { ReferentialPorts } from './referential-ports.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';

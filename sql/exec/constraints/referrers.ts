@@ -8,10 +8,10 @@
  * - Rows that referential actions write are added to the cache (`noteWritten`).
  * - The cache is dropped when a routine writes to the table.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvRow, ScanOptions } from '../../../src/base/kv/kv-client.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, isPartitioned, membersOf } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Row } from '../../types/datum.ts';

@@ -3,7 +3,7 @@
  * extension. Each row has a field count, followed by the length and bytes of each field. A field count of -1 ends the
  * data.
  */
-import { ByteWriter } from '../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError, badCopyFormat } from '../../errors/sql-error.ts';
 import { binaryDecoderFor, binaryEncoderFor } from '../../types/binary-format.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -4,9 +4,9 @@
  * previous one is processed, which applies backpressure to the client. Errors report their location: `COPY t, line 3,
  * column a: "x"`.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';

@@ -2,9 +2,9 @@
  * A list of index entries packed into one buffer. Each entry is its key without the index prefix, followed by its
  * value. The key and the value are each preceded by their length.
  */
-import { PackedRows } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { copyWords } from '../../../src/base/words.ts';
+import { PackedRows } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
+import { copyWords } from '../../../base/words.ts';
 import { LENGTH_BYTES } from '../key-sort.ts';
 
 /** Padding at the end of the buffer, because the radix sort may read a 4-byte word past the last key. */

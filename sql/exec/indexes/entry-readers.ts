@@ -1,14 +1,14 @@
 /** Row readers that decode index entries without fetching the table row. See table-codec.ts for the entry format. */
-import type { PackedRows } from '../../../src/base/packed-rows.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { RowReader, TableCodec } from '../tables/table-codec.ts';
 import { IndexCodec, keyColumnsOf, ordinalOf } from '../tables/table-codec.ts';
 import { includedColumns } from '../../catalog/tables/index-parts.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { includedReader, piecesIn } from './entry-values.ts';
 
 /**

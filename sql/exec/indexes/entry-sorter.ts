@@ -3,13 +3,13 @@
  * fill `work_mem`, they are sorted and spilled to a scratch file as a run. The runs are merged at the end. The caller
  * must close the sorter.
  */
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import { KeyHeap } from '../../../src/base/collections/key-heap.ts';
-import type { PackedRows } from '../../../src/base/packed-rows.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { ScratchFile } from '../../../src/base/scratch.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { KeyHeap } from '../../../base/collections/key-heap.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { ScratchFile } from '../../../base/scratch.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Memory } from './entry-list.ts';
 import { EntryList, endOf, memoryOf } from './entry-list.ts';
 import { LENGTH_BYTES, sortKeys } from '../key-sort.ts';

@@ -1,10 +1,10 @@
 /** Computes the entries of a new index for all table rows that a transaction sees, sorted by key. */
-import { must } from '../../../src/base/assert.ts';
-import type { PackedPart, PackedRows } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { PackedPart, PackedRows } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { DetailContext } from '../constraints/constraint-details.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';

@@ -8,14 +8,14 @@
  *
  * The scan also takes over if another schema change alters the table during the backfill.
  */
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter, prefixSpan } from '../../../src/base/span.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, prefixSpan } from '../../../base/span.ts';
+import { wait } from '../../../base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { newestById } from '../../catalog/store/txn-catalog.ts';
 import type { DetailContext } from '../constraints/constraint-details.ts';
@@ -26,7 +26,7 @@ import { eachPart } from '../tables/packed-parts.ts';
 import type { FillPorts } from './sorted-fill.ts';
 import { fillSorted, isRetryableAbort } from './sorted-fill.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { piecesIn } from './entry-values.ts';
 
 const BATCH_ROWS_MAX = 4000;

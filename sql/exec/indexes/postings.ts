@@ -5,14 +5,14 @@
  * A list is read in windows, each starting where the reader chooses. The rarest key can thus drive an intersection, and
  * little is read of the lists of common keys. A list may contain false positives, but never misses a row.
  */
-import { must } from '../../../src/base/assert.ts';
-import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter, prefixEnd } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvReads, KvRow, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { ROW_END } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, prefixEnd } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvReads, KvRow, TableFence } from '../../../base/kv/kv-client.ts';
+import { ROW_END } from '../../../base/kv/keyspace.ts';
 import type { Yielder } from '../operator.ts';
 
 /**

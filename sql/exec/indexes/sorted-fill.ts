@@ -10,17 +10,17 @@
  * A batch that hits a conflict is retried with fewer entries. If that keeps failing, index-filler.ts completes the
  * index.
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { PackedPart, PackedRows } from '../../../src/base/packed-rows.ts';
-import { allOf, cutParts } from '../../../src/base/packed-rows.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { PackedPart, PackedRows } from '../../../base/packed-rows.ts';
+import { allOf, cutParts } from '../../../base/packed-rows.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { EntryPorts } from './index-entries.ts';
 import { eachSortedEntries } from './index-entries.ts';
 import type { IndexCodec } from '../tables/table-codec.ts';

@@ -7,9 +7,9 @@
  * same way. The lists of aggregates such as `array_agg` become a single value and cannot spill, so they are limited by
  * the node's memory budget.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { Work } from '../../../src/base/work.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Work } from '../../../base/work.ts';
 import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
 import { STEPPED_NUMBER_MAX } from '../../functions/aggregates/aggregate-steps.ts';
 import type { SortedRow, SortedSteps } from '../../functions/aggregates/ordered-sets.ts';
@@ -26,7 +26,7 @@ import { DistinctAggregateSpill } from '../spill/distinct-aggregate-spill.ts';
 import { PartitionedRows } from '../spill/partitioned-rows.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
-import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
 import type { GroupColumns } from '../vectors/selected-groups.ts';
 import { SelectedGroups } from '../vectors/selected-groups.ts';

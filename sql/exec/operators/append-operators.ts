@@ -2,8 +2,8 @@
  * Operators that combine the tables of an inheritance or partition tree. They return one table after another (Append),
  * or merge sorted inputs (Merge Append).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';

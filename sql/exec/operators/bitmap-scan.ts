@@ -3,9 +3,9 @@
  * key order. Rows have no numeric ids, so the "bitmap" is a set of primary keys. If the set grows too large, the scan
  * falls back to the access path that it would have used without the bitmap.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { BITMAP_ROWS_MAX } from '../../optimize/bitmap-path.ts';
-import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';

@@ -1,10 +1,10 @@
 /** The row source of a scan that finds candidates for SKIP LOCKED. It marks each read as such (TXN-23). */
-import type { CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
-import type { KvReads, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { pointSpan } from '../../../src/base/span.ts';
+import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
+import type { KvReads, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { pointSpan } from '../../../base/span.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
 import { IndexCodec } from '../tables/table-codec.ts';
 import type { RowSource } from './scan-operators.ts';

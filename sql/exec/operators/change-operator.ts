@@ -3,8 +3,8 @@
  * is read, and usually runs to completion at once. If triggers could observe the difference, it pauses after each row
  * and continues when the next one is read, as in PostgreSQL.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { Batch, Operator } from '../operator.ts';
 import type { RowStore } from '../spill/row-store.ts';
 import type { Flush } from '../triggers/trigger-host.ts';

@@ -1,6 +1,6 @@
 /** Passes on the rows of its input, and reports their number. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Batch, Operator, Visit } from '../operator.ts';
 import type { Narrow } from '../vectors/selection.ts';
 

@@ -2,11 +2,11 @@
  * A lookup by key locks its rows before it reads them. If that fails with 55P03, the client concludes that a matching
  * row exists, as it could in PostgreSQL. That must be true, and must stay in the read set (TXN-26).
  */
-import type { KvRow, KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvRow, KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { evaluating } from '../evaluation-wait.ts';
 

@@ -2,12 +2,12 @@
  * Gathers the rows that a plan fragment produces at the range leaders (scan-programs.ts). Spans that the leaders did
  * not process are run locally.
  */
-import { ByteReader } from '../../../src/base/bytes.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { ScanPieces } from '../../../src/base/kv/scan-programs.ts';
+import { ByteReader } from '../../../base/bytes.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { ScanPieces } from '../../../base/kv/scan-programs.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { readRow } from '../spill/datum-codec.ts';

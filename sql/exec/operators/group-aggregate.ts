@@ -2,8 +2,8 @@
  * Streaming aggregation of input that is sorted by group. It holds one group at a time, and returns it as soon as the
  * next begins. Aggregate calls that have to keep rows are handled by `AggregateOperator` instead.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';

@@ -1,5 +1,5 @@
 /** Returns each input row once per grouping set, with the number of the set appended as an extra column. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 

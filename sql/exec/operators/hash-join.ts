@@ -2,8 +2,8 @@
  * Hash join that builds its hash table from the right side. If that does not fit in memory, both sides are spilled to
  * partitions, which are joined pair by pair (Grace hash join).
  */
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import { MemoryBudget, rowBytes } from '../memory-budget.ts';
 import { ABSENT } from '../numbered-keys.ts';

@@ -10,7 +10,7 @@ import type { RowKey } from '../row-keys.ts';
 import { PartitionedRows } from '../spill/partitioned-rows.ts';
 import { PartitionedSides } from '../spill/partitioned-sides.ts';
 import { LEVELS_MAX } from '../spill/partitions.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
 
 /** Returns the first input row for each key. */

@@ -2,8 +2,8 @@
  * Scans a table through inverted indexes (sql/optimize/inverted-path.ts). If the indexes cannot narrow down the search,
  * it falls back to the access path that it would have used without them.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { BATCH_ROWS } from '../operator.ts';

@@ -6,14 +6,14 @@
  * anti joins return unchanged left rows, and right semi and right anti joins return right rows. Outer joins pad
  * unmatched rows with NULLs.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating, unlessOffloaded } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Predicate } from '../../compile/row-env.ts';
 import { BATCH_ROWS, Yielder, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
 
 export type JoinKind =

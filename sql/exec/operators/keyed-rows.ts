@@ -3,8 +3,8 @@
  * order. Rows are produced on demand, so no more are read than the readers need. If the cache runs out of memory, each
  * reader runs the operator on its own. The operator must then return the same rows in the same order.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import { ABSENT, NumberedKeys } from '../numbered-keys.ts';

@@ -2,17 +2,17 @@
  * The row source for a latest read: a statement that needs no transaction, because it makes one request to one leader
  * (TXN-3).
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { allOf, packRows } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { allOf, packRows } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type {
   KvClient,
   KvCursor,
   LatestScan,
   ScanOptions,
   TableFence,
-} from '../../../src/base/kv/kv-client.ts';
+} from '../../../base/kv/kv-client.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { RowSource } from './scan-operators.ts';
 

@@ -2,8 +2,8 @@
  * Nested loop joins. For each left row they iterate over a list of right rows, which is either materialized once or
  * looked up for that left row.
  */
-import { assert, must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { assert, must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { visitBatches } from '../operator.ts';

@@ -2,7 +2,7 @@
  * The materialized right side of a nested loop join. The rows are kept in a list. If they do not fit in memory, both
  * sides spill to scratch files, and a block nested loop join (spill/chunked-join.ts) produces the whole result.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { ExecPorts, Operator } from '../operator.ts';

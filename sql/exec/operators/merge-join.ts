@@ -2,7 +2,7 @@
  * Merge join of two inputs that are sorted by the join key. The keys of the right side must be unique. It holds only
  * one batch of each input, whatever their sizes. It does not support right or full joins.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Comparator } from '../../types/compare.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';

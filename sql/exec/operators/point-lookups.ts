@@ -3,11 +3,11 @@
  * request fetches the rows. Each lookup finds the same rows, in the same order, as `ScanOperator` would. Rows are
  * decoded on demand, so only the fetched bytes are held until then.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Predicate } from '../../compile/row-env.ts';

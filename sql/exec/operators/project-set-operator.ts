@@ -3,7 +3,7 @@
  * until the longest has ended, and the shorter ones are padded with NULL. Rows are produced on demand, so that a LIMIT
  * above can stop the functions early.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';

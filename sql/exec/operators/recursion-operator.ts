@@ -3,7 +3,7 @@
  * of the previous iteration (the working table). Rows are streamed, so that an outer LIMIT can stop an infinite
  * recursion. The working table can spill to a scratch file, but the keys that UNION has seen stay in memory.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';

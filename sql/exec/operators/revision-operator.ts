@@ -2,10 +2,10 @@
  * Appends `row_revision` to rows that have been read with their keys. A scan returns no commit timestamps, so the rows
  * are read a second time, in batches. That read has no filter (TXN-20): any later write to a row is a conflict.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvTxn, KvVersion } from '../../../src/base/kv/kv-client.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvTxn, KvVersion } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';

@@ -1,5 +1,5 @@
 /** Simple streaming operators that keep no rows: filter, project, limit, append, and constant rows. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -8,7 +8,7 @@ import { evaluating, OffloadWait } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Evaluate, Predicate } from '../../compile/row-env.ts';
 import { BATCH_BYTES, BATCH_ROWS, Yielder } from '../operator.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
 
 export interface FilterOptions {

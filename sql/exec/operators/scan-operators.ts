@@ -2,10 +2,10 @@
  * Operators that read and lock table rows: point lookups, scans of the primary index, and scans through a secondary
  * index. Output rows contain only the requested columns, followed by the row's key if that is requested.
  */
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type {
   KvCursor,
   KvReads,
@@ -13,9 +13,9 @@ import type {
   KvTxn,
   LockedRow,
   LockOptions,
-} from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+} from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -30,7 +30,7 @@ import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { BatchMeter } from '../batch-meter.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';

@@ -2,7 +2,7 @@
  * Shares the output of one operator among several readers, each with its own position. Rows are produced when the first
  * reader needs them, and stored for the others. They spill to a scratch file if they do not fit in memory.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';

@@ -11,24 +11,24 @@
  * Locking a changed row advances the snapshot, and the scan continues at the new one. It can then find that row again
  * at its new position in an index, so the operator drops candidates that it has already returned.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { CandidateOutcome, CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { CandidateOutcome, CandidateReads } from '../../../base/kv/candidate-reads.ts';
 import type {
   SkipLockedOptions,
   SkipLockedResult,
   KvTxn,
   LockOptions,
-} from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+} from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { RowKeySet } from '../spill/row-key-set.ts';
 import type { CodecAt } from './scan-operators.ts';
 import { endOfTable, lockRowsAt } from './scan-operators.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 
 /** A table whose rows are locked. */
 export interface SkipLockedTarget {

@@ -5,22 +5,22 @@
  * With a limit it is a top-N sort. Whenever twice the limit has accumulated, the rows beyond the limit are dropped.
  * Later input rows that sort after the last remaining row are skipped.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { SortKey } from '../key-order.ts';
 import { compareKeys } from '../key-order.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';
-import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { runToCompletion } from '../../../src/base/work.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import type { Work } from '../../../base/work.ts';
+import { runToCompletion } from '../../../base/work.ts';
 import { RowFile } from '../spill/row-file.ts';
 import { keepFirstRows } from '../vectors/first-rows.ts';
 import { MergeOperator } from './merge-operator.ts';
 import { LimitOperator, RowsOperator } from './row-operators.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
 
 interface Entry {
   readonly row: Row;

@@ -3,9 +3,9 @@
  * table, which is unknown until it is read. If the range has few entries, their rows are fetched. Otherwise the scan
  * switches to a full table scan.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';

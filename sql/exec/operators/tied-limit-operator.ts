@@ -1,7 +1,7 @@
 /**
  * FETCH FIRST n ROWS WITH TIES: returns n rows, plus the following rows whose sort keys equal those of the n-th row.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import type { SortKey } from '../key-order.ts';

@@ -3,8 +3,8 @@
  * returned as soon as enough following rows have been read for all functions. It stays buffered for as long as a
  * function may look back at it (windows/partition.ts).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type {
   ResolvedWindowFunction,
   WindowView,

@@ -5,9 +5,9 @@
  * Both sides are written to scratch files. Each pass loads as many right rows as fit in memory (a chunk) and scans all
  * left rows against them. The match flags of the left rows are kept across passes.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import { MemoryBudget } from '../memory-budget.ts';

@@ -3,8 +3,8 @@
  * also use it for their arguments and results (fragment-codec.ts). It is thus part of the protocol between nodes, and a
  * tag must never change its meaning.
  */
-import type { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { ByteDecodeError } from '../../../src/base/bytes.ts';
+import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { ByteDecodeError } from '../../../base/bytes.ts';
 import type { ArrayValue, Datum, Interval, Row } from '../../types/datum.ts';
 import { NamedOid } from '../../types/datum.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';

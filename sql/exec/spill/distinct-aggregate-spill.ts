@@ -2,9 +2,9 @@
  * Spilling for DISTINCT aggregates. When the set of seen values has no more memory, values that may be new are spilled
  * to hash partitions. At the end, each partition is deduplicated separately.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import { rowBytes } from '../memory-budget.ts';

@@ -2,8 +2,8 @@
  * Spilling for aggregates with ORDER BY. Values that do not fit in memory are written to a file, tagged with the
  * aggregate state that they belong to. At the end they are sorted together, by state and then by sort key.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { SortedRow } from '../../functions/aggregates/ordered-sets.ts';
 import { comparatorFor } from '../../types/compare.ts';
 import type { Row } from '../../types/datum.ts';

@@ -2,7 +2,7 @@
  * Spilling for hash aggregation and DISTINCT. Once memory is full, rows with new keys are spilled to hash partitions
  * (partitions.ts). Each partition is later processed by a new operator of the same kind.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import type { Row } from '../../types/datum.ts';

@@ -2,8 +2,8 @@
  * Spilling for hash joins and set operations whose right side exceeds memory. Both sides are spilled to hash partitions
  * (partitions.ts), and a new operator of the same kind processes each pair of partitions.
  */
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';

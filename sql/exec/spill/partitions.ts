@@ -2,8 +2,8 @@
  * Hash partitioning of spilled rows. All rows with the same key go to the same partition, so each can be processed
  * independently. A partition that is still too large is partitioned again with a different hash function.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import { must } from '../../../base/assert.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowKey } from '../row-keys.ts';
 import { RowFile } from './row-file.ts';

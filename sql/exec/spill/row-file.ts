@@ -2,12 +2,12 @@
  * Spilled rows in a scratch file. They are written in blocks and read back one block at a time. Once all rows have been
  * added, several readers can each read them from the beginning.
  */
-import { must } from '../../../src/base/assert.ts';
-import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { ScratchFile, ScratchFiles } from '../../../src/base/scratch.ts';
-import { ScratchError } from '../../../src/base/scratch.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { ScratchFile, ScratchFiles } from '../../../base/scratch.ts';
+import { ScratchError } from '../../../base/scratch.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';

@@ -2,9 +2,9 @@
  * An unbounded set of row keys, for the rows that a statement has visited or written. The first keys are kept in a
  * `Set`. Later ones go to a key set of the transaction, which spills to a scratch file.
  */
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { KvKeySet, KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KvKeySet, KvTxn } from '../../../base/kv/kv-client.ts';
 
 /** Memory overhead of one key in a `Set`, in addition to its characters. */
 const ENTRY_BYTES = 60;

@@ -3,8 +3,8 @@
  * fit the memory budget stay in memory, and the others spill to a scratch file. The block being filled and the few most
  * recently read back are not charged to the budget.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import { rowBytes } from '../memory-budget.ts';

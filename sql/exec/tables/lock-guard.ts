@@ -2,12 +2,12 @@
  * Refuses writes to a `fenced_by` table that lack a fencing token (COORD-3). A `TableWriter` can write only through
  * `guardedWrites`, so the check covers every statement and route. A writer without a guard cannot write such a table.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { fencedBy } from '../../catalog/tables/fenced-by.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -2,9 +2,9 @@
  * Fast path for bulk inserts. New rows that arrive in key order are passed to the transaction as one packed buffer,
  * without allocating a key and a value for each row.
  */
-import { eachMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { eachMaybe } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowWrites } from './lock-guard.ts';
 import type { TableCodec } from './table-codec.ts';

@@ -1,9 +1,9 @@
 /** Iterates over all rows of a cursor in packed form, for callers that avoid an object per row. Closes the cursor. */
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { allOf, packRows } from '../../../src/base/packed-rows.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvCursor } from '../../../src/base/kv/kv-client.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { allOf, packRows } from '../../../base/packed-rows.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvCursor } from '../../../base/kv/kv-client.ts';
 
 export function* eachPart(cursor: KvCursor, visit: (part: PackedPart) => Steps<void>): Steps<void> {
   try {

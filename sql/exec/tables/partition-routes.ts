@@ -1,7 +1,7 @@
 /** Partition routing: finds the partition for a row, and checks partition constraints. */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { ROW_END, indexPrefix, tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import { ROW_END, indexPrefix, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import {
@@ -19,7 +19,7 @@ import {
 } from '../../catalog/partitions/partition-map.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { DetailContext, RowShape } from '../constraints/constraint-details.ts';
 import { keyText, rowDetail } from '../constraints/constraint-details.ts';

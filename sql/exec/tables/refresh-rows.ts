@@ -3,12 +3,12 @@
  * CONCURRENTLY writes only the differences, so that other transactions can keep reading. The query's rows do not
  * include the hidden row id.
  */
-import { must } from '../../../src/base/assert.ts';
-import { unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import { unpacked } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import type { IndexDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -1,7 +1,7 @@
 /** Refuses the updates and deletes that a publication could not send (sql/catalog/tables/replica-identity.ts). */
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { RefusableOperation } from '../../catalog/tables/replica-identity.ts';
 import { refusalOf, requireNotRefused } from '../../catalog/tables/replica-identity.ts';

@@ -2,7 +2,7 @@
  * Estimates column statistics from a sample of a table's rows: null fraction, distinct values, most common values,
  * histogram and correlation. The sample must be in primary key order.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import type { ColumnStatistics, CommonValue } from '../../catalog/tables/statistics.ts';
 import { positionOf } from '../../catalog/tables/statistics.ts';

@@ -13,12 +13,12 @@
  * Primary key pieces are copied between keys unchanged, so going from an index entry to its row needs no decoding.
  * INCLUDE columns are also stored in the value: see entry-values.ts.
  */
-import type { PackedPart, PackedRows, PackedValues } from '../../../src/base/packed-rows.ts';
-import { allOf, keyedValues } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { prefixEnd, prefixSpan } from '../../../src/base/span.ts';
-import type { KvRow, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { PackedPart, PackedRows, PackedValues } from '../../../base/packed-rows.ts';
+import { allOf, keyedValues } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { prefixEnd, prefixSpan } from '../../../base/span.ts';
+import type { KvRow, TableFence } from '../../../base/kv/kv-client.ts';
+import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type {
   ColumnDescriptor,
   IndexDescriptor,
@@ -39,7 +39,7 @@ import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.t
 import type { Datum, Row } from '../../types/datum.ts';
 import { invertedKeysOf } from '../indexes/inverted-keys.ts';
 import { generatorOf } from '../../compile/generated-values.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { entryValueEncoder, piecesIn } from '../indexes/entry-values.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 

@@ -3,18 +3,18 @@
  * constraints. Rows are processed one batch at a time. The total size is limited by `txn_max_bytes`, which the
  * transaction's write buffer enforces.
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { eachMaybe } from '../../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { allOf, unpacked, valuesOfPart } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { ROW_END, indexPrefix, tableSpan } from '../../../src/base/kv/keyspace.ts';
-import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { eachMaybe } from '../../../base/maybe-promise.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { allOf, unpacked, valuesOfPart } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { ROW_END, indexPrefix, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -3,12 +3,12 @@
  * separate transactions, so that it cannot conflict with concurrent writes. Each covers only part of the table, so that
  * no snapshot grows old.
  */
-import type { PackedRows } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvClient, KvCursor, KvReads, KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvClient, KvCursor, KvReads, KvRow } from '../../../base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import type {

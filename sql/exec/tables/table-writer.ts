@@ -9,13 +9,13 @@
  * serialization conflict. A batch does not, except that in a transaction block it locks one row. That lock makes schema
  * changes wait until the transaction commits.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { eachMaybe, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { eachMaybe, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import {
   checkViolation,
@@ -37,7 +37,7 @@ import { codecOf } from './table-codec.ts';
 import { checkDirectRow } from './partition-routes.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { piecesIn } from '../indexes/entry-values.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';

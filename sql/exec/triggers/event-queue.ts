@@ -12,9 +12,9 @@
  * Events fire one at a time. Handlers save round trips by reading ahead for later events, never by reordering them. The
  * queue spills to a scratch file beyond `work_mem`.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Deferral, DeferredConstraints } from '../constraints/deferred-constraints.ts';
 import { MemoryBudget, rowBytes } from '../memory-budget.ts';

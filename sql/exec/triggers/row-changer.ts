@@ -5,10 +5,10 @@
  * A statement computes the new row and its index entries from the version that it read. If a function or trigger that
  * it invoked has changed the row in the meantime, the statement fails, as in PostgreSQL.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';

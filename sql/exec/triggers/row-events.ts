@@ -3,10 +3,10 @@
  * constraints as triggers, and fires all triggers of a row in name order. To get the same order, each constraint here
  * is sorted by the name of its trigger in PostgreSQL.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { FencedKey } from '../../../src/base/kv/kv-client.ts';
-import { run } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import type { FencedKey } from '../../../base/kv/kv-client.ts';
+import { run } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Row } from '../../types/datum.ts';

@@ -1,8 +1,8 @@
 /** Row triggers: BEFORE and INSTEAD OF triggers approve a row before it is written; AFTER triggers are queued. */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { Row } from '../../types/datum.ts';

@@ -6,8 +6,8 @@
  * - Each change queues the AFTER triggers, and cancels those that an earlier change has queued.
  * - The changes share transition tables until a trigger has read them. The next change then starts a new group.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { membersById } from '../../catalog/partitions/inheritance-tree.ts';

@@ -1,11 +1,11 @@
 /** The interface through which data-modifying statements have the session run triggers. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
 import type { TransitionTable } from './transition-table.ts';
 
 export type RowEvent = Exclude<TriggerEvent, 'truncate'>;

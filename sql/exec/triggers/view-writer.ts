@@ -2,8 +2,8 @@
  * The row writer for a view with INSTEAD OF triggers. The triggers run in the place of BEFORE triggers, and the writer
  * itself writes nothing.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';

@@ -3,7 +3,7 @@
  * after the sort's current cutoff, and those that N other rows of the selection precede. The second rule keeps the sort
  * fast if the input arrives in the opposite order, as for the newest rows of a table.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SortKey } from '../key-order.ts';
 import type { Selection } from './selection.ts';

@@ -6,8 +6,8 @@
  * Vectors are attached to their page through its `CacheAllowance`, so they count toward the memory limit for pages and
  * are freed with the page. If they cover all columns of a scan, the cache may keep them without the page's rows.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { CacheAllowance, PackedPart, PackedRows } from '../../../src/base/packed-rows.ts';
+import { must } from '../../../base/assert.ts';
+import type { CacheAllowance, PackedPart, PackedRows } from '../../../base/packed-rows.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
 import type { Datum } from '../../types/datum.ts';

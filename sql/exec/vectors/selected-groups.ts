@@ -2,7 +2,7 @@
  * Finds the aggregation group of each row in a selection. Most groups are found from the vectors of the grouping
  * columns, without decoding the row.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Load, Selection } from './selection.ts';

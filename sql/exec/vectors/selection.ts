@@ -3,8 +3,8 @@
  * not materialized. Filters remove the rows that fail, and operators remove those that they have consumed. Both use the
  * page's column vectors where these exist, and otherwise decode the columns that they need.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
+import { must } from '../../../base/assert.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ScanColumns } from './scan-columns.ts';
 import type { Vector } from './vector.ts';

@@ -5,8 +5,8 @@
  * Each function returns undefined if a value does not suit the vector or is malformed. The rows are then read by the
  * general decoder, which reports any error.
  */
-import type { PackedRows } from '../../../src/base/packed-rows.ts';
-import { copyWords, viewOf } from '../../../src/base/words.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
+import { copyWords, viewOf } from '../../../base/words.ts';
 import { integerToDate } from '../../types/modules/datetimes.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
 import { ColumnFinder } from '../../rowcodec/row-value.ts';

@@ -2,7 +2,7 @@
  * A column of strings, kept as UTF-8 in one buffer outside the heap. The byte order of UTF-8 is code point order, so
  * comparisons need not create strings.
  */
-import { utf8Text } from '../../../src/base/bytes.ts';
+import { utf8Text } from '../../../base/bytes.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 

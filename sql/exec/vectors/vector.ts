@@ -2,7 +2,7 @@
  * A decoded, immutable column of a row page. It is stored as numbers (numbers.ts) if they represent all its values
  * exactly, and dictionary-encoded if it has few distinct values. Other strings are stored as texts (texts.ts).
  */
-import type { PackedRows } from '../../../src/base/packed-rows.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

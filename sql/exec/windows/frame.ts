@@ -2,7 +2,7 @@
  * The window frame of the current row: its start and end in the partition, and the gap that EXCLUDE leaves. None of
  * these positions ever moves backward from one row to the next, which lets aggregates be computed incrementally.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Partition } from './partition.ts';
 

@@ -5,7 +5,7 @@
  * A caller that accesses a spilled row, or has used up its time slice, is interrupted by an `EvaluationWait` and called
  * again afterwards. Any loop over many rows must therefore save its progress before it asks for the next row.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import { EvaluationWait } from '../evaluation-wait.ts';
 import { MemoryBudget } from '../memory-budget.ts';

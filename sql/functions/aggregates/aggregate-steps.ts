@@ -1,7 +1,7 @@
 /**
  * The functions that implement an aggregate (initial state, transition, merge and final), generic in the state type.
  */
-import type { Work } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { EvalContext } from '../eval-context.ts';
 import type { ResolvedAggregate, Signature } from '../function-types.ts';

@@ -3,8 +3,8 @@
  * and `avg` of integers is numeric with the scale of a division. States are plain objects that are modified in place.
  * The caller handles NULLs for strict aggregates, DISTINCT, ORDER BY and FILTER: see `ResolvedAggregate`.
  */
-import type { Work } from '../../../src/base/work.ts';
-import { inParts } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
+import { inParts } from '../../../base/work.ts';
 import { ambiguousFunction, undefinedFunction } from '../../errors/sql-error.ts';
 import type { Datum, Interval, Value } from '../../types/datum.ts';
 import {
@@ -69,7 +69,7 @@ import { chooseOverload } from '../resolve-overload.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import { TID } from '../../types/modules/positions.ts';
 import { aggregate, folding } from './aggregate-steps.ts';
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 
 const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg$/;
 const ENTRIES = new Map<string, AggregateEntry[]>();

@@ -2,7 +2,7 @@
  * Aggregate steps for counts and for exact sums. They never round, so the result does not depend on the order of the
  * rows or on how partial states are merged.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
 import { DECIMAL_ZERO, addDecimals, makeDecimal } from '../../types/numeric/decimal.ts';
 import type { AggregateSteps, Transitions } from './aggregate-steps.ts';

@@ -1,5 +1,5 @@
 /** Aggregate steps for `min` and `max`. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { datumOf, formOf, numberOf, scaleOf } from '../math/exact-floats.ts';
 import type { NumberForm } from '../math/exact-floats.ts';
 import { comparatorFor } from '../../types/compare.ts';

@@ -2,7 +2,7 @@
  * Ordered-set and hypothetical-set aggregates, which use WITHIN GROUP (ORDER BY ...). Their direct arguments are
  * evaluated once per group, not once per row.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { mapArray } from '../../types/arrays/array.ts';

@@ -23,7 +23,7 @@ import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { sliceOf } from './subscripts.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { optional } from '../signature.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 

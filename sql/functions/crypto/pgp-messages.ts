@@ -6,7 +6,7 @@
 import { createRequire } from 'node:module';
 import { sha1 } from '@noble/hashes/legacy.js';
 import type * as Fflate from 'fflate';
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ClockContext, RandomContext, WaitContext } from '../eval-context.ts';

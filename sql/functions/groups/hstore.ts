@@ -1,5 +1,5 @@
 /** Operators and functions of the extension hstore. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { EMPTY_ARRAY, listArray, mapArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';

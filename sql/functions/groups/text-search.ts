@@ -24,7 +24,7 @@ import {
   vectorOf,
   weightOf,
 } from '../../types/search/tsvector.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { BOOL, CHAR, FLOAT4, INT4, TEXT, recordOf } from '../../types/sql-type.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 import type { FunctionEntry, SetEntry } from '../function-entry.ts';

@@ -9,7 +9,7 @@ import { XML, declarationText, readXml } from '../../types/modules/xml.ts';
 import { BOOL, TEXT } from '../../types/sql-type.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionGroup } from './function-group.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';

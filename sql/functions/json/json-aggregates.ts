@@ -2,9 +2,9 @@
  * The aggregates `json_agg`, `json_object_agg`, `jsonb_agg` and `jsonb_object_agg`. They collect the input datums and
  * convert them to JSON in the final step.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { runToCompletion, inParts } from '../../../src/base/work.ts';
+import { must } from '../../../base/assert.ts';
+import type { Work } from '../../../base/work.ts';
+import { runToCompletion, inParts } from '../../../base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';

@@ -1,5 +1,5 @@
 /** Functions that build json and jsonb from other SQL values. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue, Datum, Value } from '../../types/datum.ts';

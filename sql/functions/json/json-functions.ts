@@ -22,7 +22,7 @@ import { follow, pathOf } from './json-path.ts';
 import { copyOf } from './jsonb-change.ts';
 import { deletePath, setPath } from './jsonb-set.ts';
 import { optional, variadic } from '../signature.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { functionOfOperator } from '../operators/operator-entry.ts';
 
 /** Implements `json_typeof`, which reports both `true` and `false` as `boolean`. */

@@ -6,7 +6,7 @@
 import type { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { jsonbKey } from '../../types/json/jsonb-order.ts';
 import { StepCounter, countNodes } from './step-counter.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 
 export function containsJsonb(whole: JsonbNode, part: JsonbNode): boolean {

@@ -2,7 +2,7 @@
  * Modifies a jsonb value at a path: `jsonb_set`, `jsonb_insert`, `#-` and `SET j['a'] = ...`. The behavior, including
  * for paths that do not exist, follows section 9.16 of PostgreSQL's manual.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MAX_ELEMENTS } from '../../types/arrays/array.ts';

@@ -3,7 +3,7 @@
  * needs its elements, treats a single value as an array of one, and ignores missing keys and elements. Strict mode
  * raises errors instead. Items are produced lazily, so a caller that needs only the first can stop early.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
@@ -54,7 +54,7 @@ import {
   typeNameOf,
 } from './path-values.ts';
 import type { PathValue } from './path-values.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 

@@ -1,7 +1,7 @@
 /** Bounds the time and memory of a search in one jsonb value. */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 
 const STEPS_MAX = 5_000_000;

@@ -7,7 +7,7 @@ import type { BinaryImpl, UnaryImpl, Volatility } from '../function-types.ts';
 import type { NullOf, ResultOf, ValueOf } from '../signature.ts';
 import type { EvalContext } from '../eval-context.ts';
 import type { EntryOptions, FunctionEntry } from '../function-entry.ts';
-import { assert } from '../../../src/base/assert.ts';
+import { assert } from '../../../base/assert.ts';
 import { entry } from '../function-entry.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import type { Value } from '../../types/datum.ts';

@@ -90,13 +90,13 @@ import { matchesLike } from '../text/like.ts';
 import { regexOf } from '../text/regex-functions.ts';
 import { latin1, textCastOf } from '../text/text-functions.ts';
 import { aclContains } from '../../types/modules/acl-item.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { MODULES } from '../../types/modules/all-modules.ts';
 import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import type { InfixOperator, PrefixOperator } from './operator-entry.ts';
 import { infix, prefix, typedInfix } from './operator-entry.ts';
 import type { FormatContext } from '../../types/format-context.ts';
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 
 const BINARY = new Map<string, InfixOperator[]>();
 const UNARY = new Map<string, PrefixOperator[]>();

@@ -17,7 +17,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import type { BinaryImpl, BinaryOperator } from '../function-types.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
-import { ByteWriter } from '../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import { isSameShape, unmixed } from '../../types/records/mixed-records.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
 

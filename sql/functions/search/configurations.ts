@@ -2,7 +2,7 @@
  * Text search configurations and dictionaries. A configuration maps each token type to a list of dictionaries, and a
  * dictionary normalizes a token to a lexeme.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { lowerCase } from '../../types/text/characters.ts';
 import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { WORD_BYTES_MAX } from '../../types/search/word-reader.ts';

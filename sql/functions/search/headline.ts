@@ -2,7 +2,7 @@
  * Implements `ts_headline`, which returns one or more excerpts of a document that match a query, with the query's words
  * highlighted. A cover is a shortest run of tokens that satisfies the query.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Operand, Query } from '../../types/search/tsquery.ts';
 import { operandsIn } from '../../types/search/tsquery.ts';
 import { POSITION_MAX } from '../../types/search/tsvector.ts';

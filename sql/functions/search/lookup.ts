@@ -1,5 +1,5 @@
 /** Looks up text search configurations and dictionaries by OID. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import { NamedOid } from '../../types/datum.ts';

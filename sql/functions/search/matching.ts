@@ -2,7 +2,7 @@
  * Implements the text search match operator `@@`. The document is accessed only through a callback that returns the
  * positions of a query operand.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Operand, Query } from '../../types/search/tsquery.ts';
 import { findLexemes, positionOf, weightOf } from '../../types/search/tsvector.ts';

@@ -2,7 +2,7 @@
  * Implements `ts_rank` and `ts_rank_cd`, which score how well a document matches a query. Intermediate results are
  * rounded to `real` wherever PostgreSQL rounds them.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import type { Operand, Query } from '../../types/search/tsquery.ts';

@@ -1,5 +1,5 @@
 /** Transformations of tsquery values: `ts_rewrite` and `querytree`. */
-import { ByteWriter } from '../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import type { Query } from '../../types/search/tsquery.ts';
 import { joined, negated, nodeCount, phraseOf } from '../../types/search/tsquery.ts';
 import { writeQueryKey } from '../../types/search/tsquery-order.ts';

@@ -1,6 +1,6 @@
 /** Limits the work of text search computations whose time is proportional to the document size times the query size. */
 import { SqlError } from '../../errors/sql-error.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 
 const STEPS_MAX = 50_000_000;
 

@@ -2,7 +2,7 @@
  * The `default` text search parser, which splits text into words, numbers, addresses, paths, tags and blanks. A
  * hyphenated word or a URL is emitted whole, followed by its parts. Letters are defined by Unicode.
  */
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 
 /** Token types and their descriptions, in the order of their ids, which start at 1. */
 export const TOKEN_KINDS = {

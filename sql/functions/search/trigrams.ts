@@ -3,7 +3,7 @@
  * blanks and one trailing blank. Every three consecutive characters then form a trigram. A trigram is stored as a
  * 24-bit number: its three characters if all are ASCII, otherwise three bytes of their checksum.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { lowerCase } from '../../types/text/characters.ts';

@@ -1,5 +1,5 @@
 /** Removes accents like PostgreSQL 15's unaccent extension. */
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 import { escaped } from '../../types/text/escaping.ts';
 import RULES from './data/unaccent.json' with { type: 'json' };
 

@@ -33,7 +33,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import type { ObjectIdentity, PrivilegeHooks } from '../catalog-lookups.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -19,7 +19,7 @@ import type { CatalogContext } from '../eval-context.ts';
 import { CATALOG_REFERENCES } from './catalog-references.ts';
 import { aclItemsOf } from '../../types/modules/acl-item.ts';
 import { PARTITION_SETS } from './partition-functions.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { setEntry } from '../function-entry.ts';
 import { PUBLICATION_SETS } from './publication-functions.ts';

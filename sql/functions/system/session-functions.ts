@@ -2,8 +2,8 @@
  * Functions that report on the session and the server, sequence functions (implemented through the evaluation context),
  * and miscellaneous ones such as `pg_sleep` and `gen_random_uuid`.
  */
-import { must } from '../../../src/base/assert.ts';
-import { ByteWriter } from '../../../src/base/bytes.ts';
+import { must } from '../../../base/assert.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';

@@ -3,8 +3,8 @@
  * compression. A table's rows are stored in its primary key, so that index has no size of its own. Views, sequences and
  * system catalogs have size zero.
  */
-import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
-import type { Span } from '../../../src/base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
+import type { Span } from '../../../base/span.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Value } from '../../types/datum.ts';

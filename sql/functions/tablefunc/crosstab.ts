@@ -2,7 +2,7 @@
  * Implements tablefunc's `crosstab`, which pivots a query result. Consecutive rows with the same row name become one
  * row, and their values become its columns.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ArrayValue } from '../../types/datum.ts';

@@ -8,7 +8,7 @@ import { checkInt4 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { optional } from '../signature.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 
 /** Returns `place` as a number, or throws 2202E if it is not between 0 and `count - 1`. */
 function placeIn(count: number, place: number | bigint): number {

@@ -9,7 +9,7 @@ import type { FunctionEntry } from '../function-entry.ts';
 import { entry } from '../function-entry.ts';
 import type { Implementation, ParameterList, ResultOf } from '../signature.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 
 /** Encoding names, indexed by their id in PostgreSQL. */
 const ENCODINGS_BY_ID = (

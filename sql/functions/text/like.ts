@@ -6,7 +6,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { PatternCache } from './pattern-cache.ts';
 import { mapPieces } from '../../types/text/characters.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 
 type Matcher = (text: string) => boolean;
 

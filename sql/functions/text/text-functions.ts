@@ -1,7 +1,7 @@
 /**
  * Functions on `text` and `bytea`. Positions are 1-based. Positions and lengths in text count characters (code points).
  */
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import {
   characterCount,
@@ -28,7 +28,7 @@ import { doubled, escaped } from '../../types/text/escaping.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { optional, variadic } from '../signature.ts';
 import type { ReadContext } from '../../types/format-context.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.

@@ -10,7 +10,7 @@ import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { matchedGroups, splitByRegex, withoutGlobal } from './regex-functions.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { optional } from '../signature.ts';
 
 /** Estimated memory for one substring and its slot in a growing array. */

@@ -2,7 +2,7 @@
  * CREATE, ALTER and DROP COLLATION. A column's type embeds a copy of its collation, so renaming a collation changes
  * every table that uses it. No stored data depends on a collation's rules (ADR 0025).
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/types/collations.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressOf } from '../../catalog/dependencies.ts';

@@ -1,5 +1,5 @@
 /** Resolves a collation name in a schema statement. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { collationFor } from '../../catalog/types/collations.ts';
 import { collationOfDescriptor } from '../../catalog/descriptors.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';

@@ -1,5 +1,5 @@
 /** Collations as catalog objects. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { CollationDescriptor } from '../../catalog/descriptors.ts';
 import { collationOfDescriptor } from '../../catalog/descriptors.ts';
 import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';

@@ -3,12 +3,12 @@
  * rows and index entries under new ids. The index entries of a dropped database are removed later
  * (see garbage-sweeper.ts).
  */
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import type { KvTxn, NewFence } from '../../../src/base/kv/kv-client.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { KvTxn, NewFence } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { CatalogPart } from '../../catalog/store/catalog-keys.ts';
 import {
   DatabaseKeys,

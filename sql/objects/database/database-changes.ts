@@ -3,7 +3,7 @@
  * against the node's cached roles descriptor, and again after locking it. The lock is taken last, so that long copies
  * and drops do not block each other.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import {
   databaseNamed,
   databasesOf,

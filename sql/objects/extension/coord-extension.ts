@@ -1,6 +1,6 @@
 /** Installs the `coord` extension, by running a script that creates its schema, tables and functions. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { SINCE } from '../../../base/version.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';

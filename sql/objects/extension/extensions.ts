@@ -3,8 +3,8 @@
  * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it,
  * except for `coord`, which has a schema of its own (coord-extension.ts).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
 import { notOwner } from '../../catalog/roles/denials.ts';

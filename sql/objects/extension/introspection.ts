@@ -1,5 +1,5 @@
 /** Extensions and their built-in members in the system catalogs. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { CatalogAddress } from '../../catalog/dependencies.ts';
 import { ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';

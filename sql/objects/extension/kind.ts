@@ -1,6 +1,6 @@
 /** Extensions as catalog objects, and their built-in members: operator classes and dictionaries. */
-import { must } from '../../../src/base/assert.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { wait } from '../../../base/steps.ts';
 import { addressAt, dependency } from '../../catalog/dependencies.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { CLASS } from '../../catalog/system/oids.ts';

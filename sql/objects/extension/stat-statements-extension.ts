@@ -2,8 +2,8 @@
  * Installs and removes the pg_stat_statements extension. Besides its functions it has two views, and a flag in the
  * database's catalog entry that makes the nodes of release 3 collect statement statistics. Newer nodes always do.
  */
-import { assert } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { PUBLIC, defaultAcl } from '../../catalog/roles/acl.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
 import { denied } from '../../catalog/roles/denials.ts';

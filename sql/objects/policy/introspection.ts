@@ -1,5 +1,5 @@
 /** Policies in the system catalogs. Their conditions are deparsed with the current names of what they refer to. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type {
   PolicyCondition,
   Descriptor,

@@ -1,5 +1,5 @@
 /** CREATE, ALTER and DROP POLICY. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
 import type { Descriptor, PolicyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';

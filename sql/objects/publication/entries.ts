@@ -1,5 +1,5 @@
 /** Resolves and checks the tables and schemas that a statement adds to a publication or removes from it. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SYSTEM_COLUMNS } from '../../catalog/catalog-names.ts';
 import type { RelationDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';

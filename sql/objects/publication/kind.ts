@@ -1,6 +1,6 @@
 /** Publications as catalog objects. Each table or schema that a publication lists is an object too. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address, Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';

@@ -1,6 +1,6 @@
 /** CREATE, ALTER and DROP PUBLICATION, and what other statements must do for publications. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { SINCE } from '../../../base/version.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressOf } from '../../catalog/dependencies.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

@@ -5,7 +5,7 @@
  * A change to a table reads the publications, and a change to a publication reads its tables. Two concurrent statements
  * therefore conflict unless one of them sees the other.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import type { PublicationDescriptor } from '../../catalog/publications.ts';

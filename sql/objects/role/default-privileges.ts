@@ -1,5 +1,5 @@
 /** ALTER DEFAULT PRIVILEGES, which sets the privileges of the objects that a role creates in the future. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterDefaultPrivileges } from '../../parser/ast/ast-roles.ts';

@@ -2,7 +2,7 @@
  * GRANT and REVOKE of object privileges. A user who has the privileges of the object's owner grants in the owner's
  * name.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError, notSupported, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Grant, GrantChange, Privilege } from '../../parser/ast/ast-roles.ts';

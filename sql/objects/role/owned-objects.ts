@@ -1,5 +1,5 @@
 /** REASSIGN OWNED and DROP OWNED, which remove a role's dependencies so that it can be dropped. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { addressAt, addressOf } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
 import { asRelation, isOwnable } from '../../catalog/descriptors.ts';

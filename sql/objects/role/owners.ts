@@ -2,7 +2,7 @@
  * Object ownership. The creator of an object owns it, and its initial ACL comes from the creator's default privileges.
  * An object of the bootstrap superuser with the built-in ACL stores neither owner nor ACL.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';

@@ -3,9 +3,9 @@
  * Computing a verifier takes thousands of hashes to slow down guessing, so the computation yields to the event loop in
  * between. A password that is already a verifier or an MD5 hash, as in a dump, is stored unchanged.
  */
-import { saslprep } from '../../../src/base/saslprep.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { saslprep } from '../../../base/saslprep.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';

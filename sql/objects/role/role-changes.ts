@@ -1,5 +1,5 @@
 /** CREATE, ALTER and DROP ROLE, and granting and revoking role membership. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
 import { requireDatabase, rolesIn } from '../../catalog/roles/databases.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';

@@ -2,8 +2,8 @@
  * Finds the objects that depend on a role: those it owns, those it has privileges on, and policies that apply to it.
  * These dependencies block DROP ROLE and fill `pg_shdepend`.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address, CatalogAddress } from '../../catalog/dependencies.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';

@@ -2,7 +2,7 @@
  * Resolves the function that an aggregate, operator or cast is defined with. The function may be built in or
  * user-defined.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Callee } from '../../catalog/routines/derived-routines.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { inputTypes, isPolymorphic } from '../../catalog/routines/routines.ts';

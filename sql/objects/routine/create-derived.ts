@@ -2,7 +2,7 @@
  * CREATE AGGREGATE, CREATE OPERATOR and CREATE CAST. Options that only help PostgreSQL's planner are accepted and
  * ignored.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { bindDeclaredType } from '../../binder/declared-types.ts';
 import type { AggregateDefinition } from '../../catalog/routines/derived-routines.ts';
 import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';

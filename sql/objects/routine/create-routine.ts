@@ -2,8 +2,8 @@
  * CREATE FUNCTION and CREATE PROCEDURE. The session validates the body (`checkBody`) after the routine has been added
  * to the catalog.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { bindDeclaredType } from '../../binder/declared-types.ts';

@@ -1,5 +1,5 @@
 /** Looks up a built-in function that a statement names, by its name and, if it is overloaded, its argument types. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CommentTarget } from '../../parser/ast/ast-statement.ts';

@@ -1,5 +1,5 @@
 /** Looks up a user-defined routine that a statement names, by its name and, if it is overloaded, its argument types. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { bindDeclaredType } from '../../binder/declared-types.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { inputTypes } from '../../catalog/routines/routines.ts';

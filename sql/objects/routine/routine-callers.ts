@@ -2,7 +2,7 @@
  * Propagates a function change to the tables, views and domains whose expressions call it. Their descriptors embed a
  * copy of the function.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import {
   embeddedCopyOf,
   routinesAmong,

@@ -1,5 +1,5 @@
 /** ALTER and DROP of functions and procedures. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { addressOf } from '../../catalog/dependencies.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { alterObject } from '../../ddl/alter-object.ts';

@@ -1,6 +1,6 @@
 /** Stores routines in the catalog. Each routine has a descriptor, and an entry in the overload list of its name. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { systemOverloads } from '../../binder/calls/system-overloads.ts';
 import { keyName } from '../../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';

@@ -1,6 +1,6 @@
 /** Resolves the names in the SQL-standard bodies and parameter defaults that an older release stored as plain text. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { ownerOf, privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf, usesOfRoutine } from '../../catalog/routines/routines.ts';

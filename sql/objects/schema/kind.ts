@@ -1,6 +1,6 @@
 /** Schemas as catalog objects. The objects in a schema are found through its name entries. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';

@@ -1,7 +1,7 @@
 /**
  * ALTER SCHEMA ... RENAME TO. Every descriptor stores its schema's name, so each object is moved as if by SET SCHEMA.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
 import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../../catalog/store/txn-catalog.ts';
 import { moveObject } from '../../ddl/alter-object.ts';

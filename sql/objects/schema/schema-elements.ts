@@ -1,5 +1,5 @@
 /** CREATE SCHEMA with embedded elements, such as the tables and views to create in it. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateSchema } from '../../parser/ast/ast-schema.ts';

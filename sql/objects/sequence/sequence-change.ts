@@ -1,5 +1,5 @@
 /** CREATE SEQUENCE, ALTER SEQUENCE, and the sequences of SERIAL and identity columns. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type {
   ColumnDescriptor,
   ColumnPlace,

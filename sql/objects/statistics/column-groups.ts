@@ -2,7 +2,7 @@
  * CREATE, ALTER and DROP STATISTICS (extended statistics). A statistics object is stored in its table's descriptor and
  * shares the table's schema and owner. ANALYZE counts the distinct combinations of values in its columns.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { chooseName } from '../../catalog/tables/constraint-names.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';

@@ -1,5 +1,5 @@
 /** Extended statistics objects in the system catalogs. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';

@@ -1,5 +1,5 @@
 /** Extended statistics objects as catalog objects. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, dependency } from '../../catalog/dependencies.ts';
 import type { Ownable, TableDescriptor } from '../../catalog/descriptors.ts';

@@ -1,5 +1,5 @@
 /** Writes the definition of a subscription and the list of its tables. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';

@@ -2,8 +2,8 @@
  * Checks CREATE, ALTER and DROP SUBSCRIPTION against the catalog, and says what each has to do. A plan changes nothing.
  * A statement that talks to the publisher makes its plan before that, and again in the transaction that writes it.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { SINCE } from '../../../base/version.ts';
 import { denied, notOwner } from '../../catalog/roles/denials.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';

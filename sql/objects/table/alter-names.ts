@@ -1,5 +1,5 @@
 /** Renames the indexes, columns and constraints of a table. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError, undefinedColumn } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr } from '../../parser/ast/ast.ts';

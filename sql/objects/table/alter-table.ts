@@ -2,7 +2,7 @@
  * The entry point of ALTER TABLE. It resolves the relation and dispatches each action. All actions of a statement
  * together produce one new version of the table.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 import { alterObject, moveOf } from '../../ddl/alter-object.ts';

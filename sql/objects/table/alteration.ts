@@ -3,8 +3,8 @@
  * change (a primary key is added or dropped) or their values must be converted or computed. Otherwise, adding and
  * dropping columns and constraints leaves the rows untouched.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type {
   CheckDescriptor,
   IndexDescriptor,

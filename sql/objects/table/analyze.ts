@@ -1,5 +1,5 @@
 /** ANALYZE: computes statistics about each table's rows and stores them in its descriptor. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { RelationDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';

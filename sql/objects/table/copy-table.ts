@@ -2,8 +2,8 @@
  * Copies columns, constraints and indexes from one table to another, as for CREATE TABLE (LIKE ...). Columns are
  * matched by name. The copies belong to the new table and get their OIDs when it is written.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type {
   ColumnDescriptor,
   IndexDescriptor,

@@ -1,5 +1,5 @@
 /** CREATE TABLE. ALTER TABLE uses the same functions to add columns and constraints. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { collationFor } from '../../catalog/types/collations.ts';
 import type { NameParts } from '../../catalog/tables/constraint-names.ts';
 import type {

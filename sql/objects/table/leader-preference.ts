@@ -3,16 +3,16 @@
  * stored outside the table's descriptor, so changing it does not invalidate plans or transactions. The placement
  * controller (cluster/placement) moves the leaders.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { NodeInfo } from '../../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import {
   LEADER_PREFERENCES_KEY,
   decodePreferences,
   encodePreferences,
   isAt,
   readPlace,
-} from '../../../src/base/kv/leader-preference.ts';
+} from '../../../base/kv/leader-preference.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,7 +2,7 @@
  * Builds the system catalog rows for relations: tables, views and sequences, with their columns, indexes and
  * constraints.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -1,5 +1,5 @@
 /** CREATE TABLE AS: creates an empty table with the columns of a query. A separate statement inserts the rows. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor, ViewColumn } from '../../catalog/descriptors.ts';
 import { SqlError, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

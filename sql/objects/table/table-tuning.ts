@@ -2,7 +2,7 @@
  * The physical tuning actions of ALTER TABLE and ALTER INDEX, such as SET STORAGE and CLUSTER ON. They are validated as
  * in PostgreSQL and recorded for the system catalogs, but they do not affect any row.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type {
   ColumnDescriptor,
   IndexDescriptor,

@@ -1,5 +1,5 @@
 /** TRUNCATE. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';

@@ -2,7 +2,7 @@
  * Typed tables (CREATE TABLE ... OF type). Their columns are the attributes of a composite type, and change only when
  * the type does.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Attribute, TableDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName, typeOf } from '../../catalog/descriptors.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';

@@ -1,5 +1,5 @@
 /** Text search configurations and dictionaries in the system catalogs, with the built-in parser and templates. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';

@@ -2,7 +2,7 @@
  * Computes and validates the options of text search dictionaries and the mappings of text search configurations, for
  * CREATE and ALTER TEXT SEARCH.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { DictionaryDescriptor } from '../../catalog/types/search-objects.ts';
 import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

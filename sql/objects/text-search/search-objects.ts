@@ -4,7 +4,7 @@
  * A configuration cannot be changed while an index or a generated column uses it, because the stored values would no
  * longer match what the configuration produces.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressOf } from '../../catalog/dependencies.ts';
 import { keyName } from '../../catalog/namespaces.ts';

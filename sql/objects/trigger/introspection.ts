@@ -1,5 +1,5 @@
 /** Triggers in the system catalogs. Unlike in PostgreSQL, foreign keys have no internal triggers in `pg_trigger`. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';

@@ -1,5 +1,5 @@
 /** Triggers as catalog objects. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';

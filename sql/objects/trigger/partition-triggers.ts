@@ -1,5 +1,5 @@
 /** Copies the row triggers of a partitioned table to its partitions. Each copy fires for the rows of its partition. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { TableBuilder } from '../../catalog/tables/table-builder.ts';

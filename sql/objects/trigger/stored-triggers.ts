@@ -1,5 +1,5 @@
 /** Stores triggers in the descriptor of their table or view. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { TableBuilder } from '../../catalog/tables/table-builder.ts';

@@ -1,5 +1,5 @@
 /** CREATE, ALTER and DROP TRIGGER, ENABLE and DISABLE TRIGGER, and COMMENT ON TRIGGER. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';

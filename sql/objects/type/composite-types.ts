@@ -1,6 +1,6 @@
 /** Defines the attributes of composite types for CREATE TYPE, and changes them for ALTER TYPE. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
 import type { Attribute, TableDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
 import { resolveAnyType } from '../../catalog/types/type-names.ts';

@@ -1,5 +1,5 @@
 /** CREATE DOMAIN and ALTER DOMAIN, including the validation of stored values against a new constraint. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { chooseName } from '../../catalog/tables/constraint-names.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { resolveAnyType } from '../../catalog/types/type-names.ts';

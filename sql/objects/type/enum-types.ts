@@ -2,7 +2,7 @@
  * Defines the labels of enum types for CREATE TYPE, and changes them for ALTER TYPE. Rows never need rewriting, because
  * they store a label's rank (see enumeration.ts).
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -1,5 +1,5 @@
 /** User-defined types, and the row types of tables and views, in the system catalogs. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Descriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
 import { asRelation, typeOf } from '../../catalog/descriptors.ts';
 import { CLASS, OWNER } from '../../catalog/system/oids.ts';

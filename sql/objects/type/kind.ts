@@ -1,5 +1,5 @@
 /** User-defined types as catalog objects, and the row types and array types that come with other objects. */
-import { assert } from '../../../src/base/assert.ts';
+import { assert } from '../../../base/assert.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { typeOf } from '../../catalog/descriptors.ts';

@@ -2,7 +2,7 @@
  * CREATE TYPE ... AS RANGE. It builds the definition that the descriptors of a range type and its multirange type
  * share.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { noOperatorClass } from '../../catalog/tables/operator-classes.ts';
 import { resolveTypeName } from '../../catalog/types/type-names.ts';

@@ -2,8 +2,8 @@
  * CREATE, ALTER, COMMENT ON and DROP for user-defined types, domains and the types of extensions. This file has the
  * logic that all kinds share. A change to a type propagates to every descriptor that embeds it (see type-propagation.ts).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf } from '../../catalog/dependencies.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';

@@ -3,7 +3,7 @@
  * (`ViewUse`). So the view is unaffected if an object with the same name is created later, or if an object that it
  * reads is renamed.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { whyCheckOptionIsInvalid } from '../../binder/changes/view-writes.ts';
 import { queryOf } from '../../binder/queries/views.ts';
 import type { ViewColumn, ViewDescriptor, ViewUse } from '../../catalog/descriptors.ts';

@@ -2,8 +2,8 @@
  * Materialized views in the catalog. A materialized view is a table that also stores a query, like a view. Only REFRESH
  * changes its rows (see sql/session/statements/refresh.ts).
  */
-import { assert } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';

@@ -1,5 +1,5 @@
 /** ALTER VIEW. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { checkColumnName } from '../../catalog/tables/table-builder.ts';
 import { definitionOf } from '../../catalog/tables/table-kinds.ts';

@@ -1,5 +1,5 @@
 /** The ALTER VIEW actions that change a view's column defaults and options, leaving its query as it is. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { queryOf } from '../../binder/queries/views.ts';
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { qualifiedDefault } from '../../ddl/relation-literals.ts';

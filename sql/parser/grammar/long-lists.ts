@@ -3,8 +3,8 @@
  * yield, so these lists are parsed ahead, a few items at a time. The rule that reaches such a list takes the finished
  * items and parses the rest. An item that cannot be parsed ahead is left to that rule, which reports the error.
  */
-import type { Work } from '../../../src/base/work.ts';
-import { inParts } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
+import { inParts } from '../../../base/work.ts';
 import type { Expr } from '../ast/ast.ts';
 import type { SqlToken } from '../lexer/tokens.ts';
 import * as T from '../lexer/tokens.ts';

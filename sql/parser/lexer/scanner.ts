@@ -14,8 +14,8 @@ import * as T from './tokens.ts';
 import type { SqlToken } from './tokens.ts';
 import { noteBuilt } from '../statement-size.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { runToCompletion } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
+import { runToCompletion } from '../../../base/work.ts';
 
 /** Identifiers are truncated to this many bytes, as in PostgreSQL (NAMEDATALEN - 1). */
 const IDENTIFIER_BYTES_MAX = 63;

@@ -1,5 +1,5 @@
 /** Parses the simple statements of PL/pgSQL, which contain no other statements, up to their semicolon. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { conditionsNamed, isSqlState } from '../../errors/condition-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -1,5 +1,5 @@
 /** Parses a DECLARE section: variables, aliases and cursors. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TypeName } from '../ast/ast.ts';
 import type { Declaration, DeclaredType } from './ast-plpgsql.ts';

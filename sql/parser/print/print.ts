@@ -4,7 +4,7 @@
  * is quoted. Data-modifying statements in WITH are rejected.
  */
 import { notSupported } from '../../errors/sql-error.ts';
-import { unreachable } from '../../../src/base/assert.ts';
+import { unreachable } from '../../../base/assert.ts';
 import type {
   Case,
   CommonTableExpr,

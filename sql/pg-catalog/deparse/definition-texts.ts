@@ -1,5 +1,5 @@
 /** Deparses index and constraint definitions for `pg_get_indexdef` and `pg_get_constraintdef`. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { deparseExpression } from '../../parser/print/print-pretty.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';

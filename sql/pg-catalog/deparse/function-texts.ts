@@ -1,5 +1,5 @@
 /** Describes built-in functions as PostgreSQL does, both as `pg_proc` rows and as CREATE FUNCTION statements. */
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { NamedFunction } from '../../catalog/system/function-rows.ts';
 import { allFunctions } from '../../catalog/system/function-rows.ts';

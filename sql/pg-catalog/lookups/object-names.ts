@@ -2,9 +2,9 @@
  * Converts between OIDs and names for `regclass`, `regtype` and the other OID alias types. Also answers catalog
  * functions such as `pg_get_indexdef`.
  */
-import type { Span } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { Span } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { parseExpression } from '../../parser/parse.ts';

@@ -1,5 +1,5 @@
 /** Answers the functions that describe publications and replica identities from one catalog snapshot. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { PublicationDescriptor, PublishedTable } from '../../catalog/publications.ts';
 import {
   coversSchema,

@@ -1,5 +1,5 @@
 /** The rows of `pg_depend`: the edges that the descriptors declare, and those that follow from names and keys. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type {
   Address,
   CatalogAddress,

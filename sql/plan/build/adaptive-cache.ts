@@ -3,7 +3,7 @@
  * known in advance. The index is used until it has cost as much as caching the rows by key (build-keyed.ts). After that
  * the cache is used, if it fits in `work_mem`.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';

@@ -1,5 +1,5 @@
 /** Compiles aggregate calls and grouping keys for the aggregation operators. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { AggregateCallRel, SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, isVolatile } from '../../algebra/walk.ts';

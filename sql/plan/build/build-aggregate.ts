@@ -1,5 +1,5 @@
 /** Builds the plan nodes for GROUP BY and aggregates. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type {
   AggregateCallRel,

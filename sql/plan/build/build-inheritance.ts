@@ -3,9 +3,9 @@
  * table, with its own indexes and statistics but with the parent's column ids. A scan of a partitioned table first
  * checks that table's schema fence, which confirms that the set of partitions is unchanged.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';

@@ -2,12 +2,12 @@
  * Builds the inverted index side of a scan: a plan node that returns the primary keys of matching rows. See
  * sql/optimize/inverted-path.ts.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter, prefixEnd, prefixSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, prefixEnd, prefixSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
 import type { Frame } from '../frame.ts';

@@ -16,7 +16,7 @@ import { NEEDS_RIGHT } from '../../exec/operators/join-operators.ts';
 import { MergeJoinOperator } from '../../exec/operators/merge-join.ts';
 import { mergeOrder } from '../../optimize/sorted-inputs.ts';
 import { comparatorFor } from '../../types/compare.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Row } from '../../types/datum.ts';
 import { rowsOf } from '../../optimize/cardinality.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';

@@ -4,14 +4,14 @@
  * evaluated again: their result stays valid while their input columns are unchanged. In all other cases a changed row
  * restarts the statement.
  */
-import { CandidateReads } from '../../../src/base/kv/candidate-reads.ts';
-import { excludes } from '../../../src/base/kv/lock-strength.ts';
-import type { Key } from '../../../src/base/span.ts';
+import { CandidateReads } from '../../../base/kv/candidate-reads.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
+import type { Key } from '../../../base/span.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { LockRel, LockTarget, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { columnsIn, freeColumns, mayWait, relsIn } from '../../algebra/walk.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import { LockOperator } from '../../exec/operators/scan-operators.ts';
 import type {

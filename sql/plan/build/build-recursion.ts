@@ -2,7 +2,7 @@
  * Builds WITH RECURSIVE (see `RecursionRel`). The recursive term reads the rows of the previous step, the working
  * table, through a separate plan node.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ProjectItem, RecursionRel, Rel, RelColumn, WorkingRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import { columnScalar } from '../../binder/bind-context.ts';

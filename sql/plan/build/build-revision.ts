@@ -2,10 +2,10 @@
  * Builds a scan whose `row_revision` is used. An ordinary scan applies the other conditions. The revisions of its rows
  * are then looked up, and the conditions on them are applied last.
  */
-import { must } from '../../../src/base/assert.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';

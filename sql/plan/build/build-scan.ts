@@ -1,8 +1,8 @@
 /** Builds a table scan: chooses the best access path and compiles the remaining conditions. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Execution, HistoricalSource } from '../execution.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { LockTarget, ScanRel } from '../../algebra/rel.ts';
 import { columnsIn, hasSideEffects, isLeakproof, isVolatile, mayWait } from '../../algebra/walk.ts';

@@ -2,12 +2,12 @@
  * Builds materialized WITH queries, which run once for all their readers (see `WithRel`). Their rows belong to the
  * execution, and are recomputed when the outer columns that they reference change.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Rel, SharedQuery, SharedRel, WithRel } from '../../algebra/rel.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import { freeColumns, relsIn } from '../../algebra/walk.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ExecPorts, Operator } from '../../exec/operator.ts';
 import { KeyedRows } from '../../exec/operators/keyed-rows.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';

@@ -4,9 +4,9 @@
  * results by their outer values. A subquery that is evaluated for many rows may instead run once for all of them
  * (hashed-subquery.ts).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { resumed } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { resumed } from '../../../base/steps.ts';
 import type { ColumnId, Scalar, SubqueryScalar } from '../../algebra/scalar.ts';
 import type { EvaluationRecord } from '../../exec/evaluation-wait.ts';
 import {

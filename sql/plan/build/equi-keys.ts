@@ -1,5 +1,5 @@
 /** Finds the equi-join keys in join conditions, and compiles their hash keys. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { mayWait, usesAny } from '../../algebra/walk.ts';
 import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';

@@ -6,7 +6,7 @@
  * Per-row execution continues if the results do not fit in memory or computing one of them fails, because no outer row
  * may need the failing result.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
 import type { Frame } from '../frame.ts';

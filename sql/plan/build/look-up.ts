@@ -2,7 +2,7 @@
  * Fetches the right-side matches for a lookup join. Point reads for several left rows are batched, and any other plan
  * is opened once per left row. No lookup is made for a left row whose own columns rule out a match.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Frame } from '../frame.ts';
 import type { MemoryPorts } from '../../exec/memory-budget.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
@@ -10,7 +10,7 @@ import type { Predicate } from '../../compile/row-env.ts';
 import type { LookUp } from '../../exec/operators/loop-joins.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 
 type Answer = () => readonly Row[];
 

@@ -10,7 +10,7 @@ import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { evaluatedOrOffloaded } from '../../exec/evaluation-wait.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 
 export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): PlanNode {
   const compiled = env.compileOffloading(condition);

@@ -3,8 +3,8 @@
  * right for all values, so it has a scan for each such index and one without them. Each execution proves the predicates
  * with its own values, and opens the first scan that is valid.
  */
-import { must } from '../../../src/base/assert.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import { must } from '../../../base/assert.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import type { ValueOf } from '../../algebra/implication.ts';
 import { SUITABLE, implies } from '../../algebra/implication.ts';
 import type { ScanRel } from '../../algebra/rel.ts';

@@ -4,7 +4,7 @@
  * prune at run time.
  */
 import type { ScalarFrame } from '../../compile/frame.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { indexOfKey, partitionMapOf } from '../../catalog/partitions/partition-map.ts';

@@ -3,7 +3,7 @@
  * runs. The constant side is cached and probed by key instead of being read each time (see build-keyed.ts). INTERSECT
  * and EXCEPT can be rewritten as such joins.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { JoinRel, Rel, RelColumn, SetRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';

@@ -4,7 +4,7 @@
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { Batch, Operator } from '../../exec/operator.ts';
 import { LimitOperator } from '../../exec/operators/row-operators.ts';

@@ -1,6 +1,6 @@
 /** Compiles ORDER BY keys into functions that extract and compare sort values. */
 import type { ScalarFrame } from '../../compile/frame.ts';
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { isVolatile, mayWait } from '../../algebra/walk.ts';
 import type { SelectionOrder } from '../../exec/vectors/first-rows.ts';

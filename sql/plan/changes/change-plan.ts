@@ -2,8 +2,8 @@
  * Builds the plans for INSERT, UPDATE and DELETE. Sources, values and constraints are compiled once here and executed
  * by change-rows.ts.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type {
   Change,
   ConflictRule,
@@ -59,7 +59,7 @@ import {
 import { isBeforeRow, pointTriggers, triggersOfChange } from '../points/point-triggers.ts';
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import { createInheritanceWriter, treeOfChange } from './inheritance-writing.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { fencedBy } from '../../catalog/tables/fenced-by.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';

@@ -4,11 +4,11 @@
  * change is complete. If a statement has several changes, all of them read the state from before the statement. A row
  * that one change has written is skipped by the others.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';

@@ -2,8 +2,8 @@
  * Code shared by the plans of data-modifying statements: locating the target rows, creating row writers, and running
  * triggers and foreign key actions.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Assignment, Change } from '../../algebra/change.ts';
 import { stepsOfChange } from '../../algebra/change-parts.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';

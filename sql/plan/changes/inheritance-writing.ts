@@ -2,7 +2,7 @@
  * Writes through a table with partitions or inheritance children. Each descendant gets the same writer as in a
  * statement that targets it directly.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Change } from '../../algebra/change.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Frame } from '../frame.ts';

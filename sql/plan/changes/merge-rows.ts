@@ -2,9 +2,9 @@
  * Executes MERGE. Its source reads the tables as they were before the statement. Rows are processed in source order.
  * Inserts are batched as long as no update or delete between them could interfere.
  */
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { txnOf } from '../frame.ts';

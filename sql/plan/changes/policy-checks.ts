@@ -2,7 +2,7 @@
  * Enforces row security policies and view check options on written rows. A row must pass the policies before any
  * constraint is checked.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { PolicyCheck } from '../../algebra/change.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';

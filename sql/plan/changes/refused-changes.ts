@@ -2,7 +2,7 @@
  * Plans a statement that updates or deletes in a table whose replica identity does not fit its publications. The
  * statement fails even if it finds no row.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { isPartitioned, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { REFUSABLE_OPERATIONS, refusalOf } from '../../catalog/tables/replica-identity.ts';
 import { checkNotRefused } from '../../exec/tables/refused-writes.ts';

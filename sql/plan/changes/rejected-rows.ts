@@ -3,9 +3,9 @@
  * confirmed its plan. The plan may be older than the newest schema, or newer than the snapshot. The error would then
  * show the client a schema that does not belong to its transaction (TXN-26).
  */
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { noRowKey } from '../../exec/tables/partition-routes.ts';

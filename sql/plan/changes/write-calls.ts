@@ -3,7 +3,7 @@
  * generated columns and partition keys. These expressions are compiled once for all users, so the privilege is checked
  * on the writing statement instead.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { stepsOfChange } from '../../algebra/change-parts.ts';
 import type { Rel } from '../../algebra/rel.ts';
 import { relsIn } from '../../algebra/walk.ts';

@@ -2,7 +2,7 @@
  * Formats expressions for EXPLAIN. The output resembles SQL but is not meant to be parsed. Each constant and parameter
  * is enclosed in NUL characters, which no name or value contains, so that a plan can be shown with or without them.
  */
-import { unreachable } from '../../../src/base/assert.ts';
+import { unreachable } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';

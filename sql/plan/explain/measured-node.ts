@@ -4,15 +4,15 @@
  * With `Operator.visit`, the parent node processes each row in a callback from its child. The parent's time for those
  * rows is therefore included in the child's time.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Frame } from '../frame.ts';
 import type { Batch, Operator, Visit } from '../../exec/operator.ts';
 import type { Narrow } from '../../exec/vectors/selection.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
-import type { Meter } from '../../../src/base/kv/meter.ts';
-import { Usage } from '../../../src/base/kv/meter.ts';
+import type { Meter } from '../../../base/kv/meter.ts';
+import { Usage } from '../../../base/kv/meter.ts';
 
 export interface Instruments {
   readonly clock: { monotonicMs(): number };

@@ -6,8 +6,8 @@
  * A cutoff passes only through nodes that turn each input row into at most one output row, without side effects.
  */
 import type { Cutoff, Frame } from '../frame.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import type { ProjectItem, SortKeyRel } from '../../algebra/rel.ts';
 import { mayBeObserved, mayWait } from '../../algebra/walk.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';

@@ -6,12 +6,12 @@
  *
  * Expressions are encoded as in plan fragments. Increment `FORMAT` on any change to the layout or to `FilterShape`.
  */
-import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { lastSpentSteps, spend, withinBudget } from '../../../src/base/work-budget.ts';
-import { ROW_END } from '../../../src/base/kv/keyspace.ts';
-import type { FilterBudget, FilterDecoder, RowMatcher } from '../../../src/base/kv/read-filter.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Key } from '../../../base/span.ts';
+import { lastSpentSteps, spend, withinBudget } from '../../../base/work-budget.ts';
+import { ROW_END } from '../../../base/kv/keyspace.ts';
+import type { FilterBudget, FilterDecoder, RowMatcher } from '../../../base/kv/read-filter.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { termCount } from '../../algebra/walk.ts';

@@ -3,7 +3,7 @@
  * bound that follows from the sizes of the arguments, so it covers values that the filter builds itself. Work that does
  * not follow from those sizes is charged where it happens: powers of ten, regular expressions and JSON containment.
  */
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { datumBytes } from '../../types/datum-size.ts';

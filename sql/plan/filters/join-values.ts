@@ -5,9 +5,9 @@
  *
  * Values affect only validation and reservations. The scan still returns all its rows.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../../exec/operator.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';

@@ -3,8 +3,8 @@
  * values are complete before the narrowed side is read. Only one side is narrowed: if both were, a new pair of rows with
  * a new value would match neither filter.
  */
-import { assert } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { JoinRel, Rel } from '../../algebra/rel.ts';
 import { canRepeat, mayBeObservedRel } from '../../algebra/walk.ts';
 import type { Batch, Operator, Visit } from '../../exec/operator.ts';

@@ -3,7 +3,7 @@
  * (join-values.ts). The subquery runs before the scan instead of at its first row. The scan's own condition then finds
  * the cached result.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';

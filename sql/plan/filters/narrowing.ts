@@ -29,7 +29,7 @@ import { compileScalar } from '../../compile/compile-scalar.ts';
 import type { BinaryOperator } from '../../functions/function-types.ts';
 import { commutatorOf, resolveBinary } from '../../functions/operators/operators.ts';
 import { TEXT_ARRAY } from '../../functions/text/text-lists.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import { BOOL } from '../../types/sql-type.ts';
 
 /** Limit on the comparisons of one join that are weakened. Further ones are left out. */

@@ -2,9 +2,9 @@
  * Builds the read filter (TXN-20) for a foreign key's search of its referencing table. Without one, deleting a parent
  * row would conflict with every write to a child table that has no index on the foreign key.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import { must } from '../../../base/assert.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { frameOf } from '../../compile/frame.ts';
 import { RowEnv } from '../../compile/row-env.ts';

@@ -5,9 +5,9 @@
  *
  * The shape is built on the first execution in a transaction. A filter is encoded only when it is sent or needed.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { ReadFilter, ReservedRows } from '../../../src/base/kv/read-filter.ts';
-import { attempt } from '../../../src/base/kv/read-filter.ts';
+import { must } from '../../../base/assert.ts';
+import type { ReadFilter, ReservedRows } from '../../../base/kv/read-filter.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
 import type { RowRestriction, SortKeyRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import {

@@ -3,7 +3,7 @@
  * table's ranges and the statistics predict that the scan reads many rows but returns few. The rows and their order are
  * the same as for a local scan.
  */
-import type { Span } from '../../../src/base/span.ts';
+import type { Span } from '../../../base/span.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { looksUpObjectNames, isVolatile, mayWait, someScalar } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

@@ -8,8 +8,8 @@
  * encoding of a fragment or its result, including the fields of expressions and aggregate states.
  * test/unit/sql/plan/fragments.test.ts lists those fields.
  */
-import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
 import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';

@@ -1,9 +1,9 @@
 /**
  * A fragment is the lowest part of a plan. It filters or aggregates many rows of one table and needs nothing else. It
- * can therefore run at the nodes that store the rows (src/base/kv/scan-programs.ts), one span at a time. Its columns
+ * can therefore run at the nodes that store the rows (base/kv/scan-programs.ts), one span at a time. Its columns
  * are identified by slot, and every value that is the same for all rows is a parameter.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { AggregateCallRel, SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { rewriteScalar, someScalar } from '../../algebra/walk.ts';

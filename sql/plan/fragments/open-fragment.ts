@@ -1,5 +1,5 @@
 /** Builds the operators that execute a plan fragment. The gateway and the remote nodes use the same code. */
-import type { Span } from '../../../src/base/span.ts';
+import type { Span } from '../../../base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Frame } from '../frame.ts';
 import { RowEnv, evaluateIn } from '../../compile/row-env.ts';

@@ -2,7 +2,7 @@
  * The row program for `SELECT coord.next(name)`, where the name is a constant or a parameter. It takes the routes of an
  * upsert with RETURNING, so in autocommit mode one round of replication can commit many increments of a counter.
  */
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Rel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { BindContext } from '../../binder/bind-context.ts';

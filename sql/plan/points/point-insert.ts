@@ -2,11 +2,11 @@
  * The point plan (point-plan.ts) of an INSERT with one row in VALUES. It has two steps, because the row may take
  * numbers from sequences and must therefore be computed only once. Writing it can be repeated in another transaction.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { eachMaybe, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run } from '../../../src/base/steps.ts';
-import type { FencedKey } from '../../../src/base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { eachMaybe, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run } from '../../../base/steps.ts';
+import type { FencedKey } from '../../../base/kv/kv-client.ts';
 import type { InsertChange } from '../../algebra/change.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { mayWait, someScalar, waitsItself } from '../../algebra/walk.ts';

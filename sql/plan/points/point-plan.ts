@@ -7,12 +7,12 @@
  * statement has no point plan if it has a subquery or a function that may wait (`nextval`), or if it updates the
  * primary key or an index entry. An INSERT has fewer restrictions (point-insert.ts).
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
-import type { Key } from '../../../src/base/span.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
+import type { Key } from '../../../base/span.ts';
 import type { Change } from '../../algebra/change.ts';
 import type { LockTarget } from '../../algebra/rel.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -40,7 +40,7 @@ import type { PointTriggers } from './point-triggers.ts';
 import { readRevision } from '../row-revision.ts';
 import type { PlannedProgram } from '../statement-planner.ts';
 import type { ScanFilters } from '../filters/scan-filter.ts';
-import type { KvRow, LockedRow } from '../../../src/base/kv/kv-client.ts';
+import type { KvRow, LockedRow } from '../../../base/kv/kv-client.ts';
 import { keysToLockAfter } from '../../exec/operators/failed-locks.ts';
 
 /** Produces the single row, or undefined if there is none. Read and evaluation errors are passed on to the caller. */

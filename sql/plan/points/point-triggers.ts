@@ -1,7 +1,7 @@
 /** Fires the BEFORE row triggers of a single-row UPDATE as part of its row program (point-plan.ts). */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { run } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { run } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { Frame } from '../frame.ts';

@@ -3,9 +3,9 @@
  * and encodes them in the index's key format.
  */
 import type { ScalarFrame, Compiled } from '../../compile/frame.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { IndexBound, TableCodec } from '../../exec/tables/table-codec.ts';
@@ -20,10 +20,10 @@ import type { AccessPath, Bound, KeyPart } from '../../optimize/access-path.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar, chargeRetainedScalars } from '../../compile/compile-scalar.ts';
 import { NO_ROW } from '../../compile/frame.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { runToCompletion, inParts } from '../../../src/base/work.ts';
-import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Work } from '../../../base/work.ts';
+import { runToCompletion, inParts } from '../../../base/work.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Yielder } from '../../exec/operator.ts';
 import type { PendingAccess } from '../../exec/operators/scan-operators.ts';

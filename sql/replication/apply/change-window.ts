@@ -2,11 +2,11 @@
  * A window is a few consecutive row changes whose reads are batched. This file prefetches what the changes will
  * read, and finds their rows.
  */
-import { asBuffer } from '../../../src/base/bytes.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { piecesIn } from '../../exec/indexes/entry-values.ts';
 import { codecsOf, decodeInParentLayout } from '../../exec/tables/partition-routes.ts';

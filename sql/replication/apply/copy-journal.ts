@@ -3,13 +3,13 @@
  * the connection, so an interrupted copy must start again. The journal lets it delete its own rows first, and no
  * others. There is one entry for each batch. A key takes a few bytes, because it shares its prefix with the one before.
  */
-import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { encodeId } from '../../../src/base/kv/keyspace.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { encodeId } from '../../../base/kv/keyspace.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 
 /** A worker can commit more entries while the transaction that removes its table runs. This many are deleted too. */
 const LATE_ENTRIES = 16;

@@ -3,12 +3,12 @@
  * in their order without waiting. A key that was not requested, or that the transaction has written, is read from the
  * transaction. The choice of keys therefore affects only speed.
  */
-import type { KvTxn, LockOptions, TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvTxn, LockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 
 export class PrefetchedRows implements Pick<KvTxn, 'get' | 'getMany'> {
   readonly #txn: KvTxn;

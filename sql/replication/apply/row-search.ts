@@ -5,11 +5,11 @@
  * Rows are compared by identity and not by equality, so NULLs and types such as `json` need no special case. A scan
  * begins where the last one found its last row, because a publisher usually changes rows in the order of their loading.
  */
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import type { Yielder } from '../../exec/operator.ts';

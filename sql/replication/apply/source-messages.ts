@@ -2,8 +2,8 @@
  * Parses the messages that a publisher sends with `pgoutput`, protocol version 1. The tuples of a change stay encoded,
  * because their decoding depends on the local table at the time when the change is applied.
  */
-import { PublisherError } from '../../../src/base/publishers.ts';
-import { POSTGRES_EPOCH_UNIX_MS } from '../../../src/base/timestamp.ts';
+import { PublisherError } from '../../../base/publishers.ts';
+import { POSTGRES_EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 
 /** A table of the publisher, as its latest Relation message described it. */

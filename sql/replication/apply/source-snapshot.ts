@@ -1,5 +1,5 @@
 /** The queries with which the initial copy reads tables of a publisher, all from one snapshot. */
-import type { PublisherConnection } from '../../../src/base/publishers.ts';
+import type { PublisherConnection } from '../../../base/publishers.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteAlways, quoteLiteral } from '../../parser/print/print.ts';

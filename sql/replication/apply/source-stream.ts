@@ -4,9 +4,9 @@
  * A batch is all complete transactions that have arrived. It is therefore one transaction when the rate is low, and
  * grows while the worker commits. A large transaction is a batch of its own, which the worker reads in segments.
  */
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { ReplicationStream } from '../../../src/base/publishers.ts';
-import { POSTGRES_EPOCH_UNIX_MS } from '../../../src/base/timestamp.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { ReplicationStream } from '../../../base/publishers.ts';
+import { POSTGRES_EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import type { WorkerStatus } from '../subscriptions/worker-api.ts';
 import type { SourceChange, SourceMessage } from './source-messages.ts';

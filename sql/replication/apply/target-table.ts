@@ -1,6 +1,6 @@
 /** A local table that receives the changes of a publisher's table, and the way in which its rows are found. */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';

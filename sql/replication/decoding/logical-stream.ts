@@ -6,12 +6,12 @@
  * table before its first change, and avoids the shared LSN at which it resumes. Transactions without a change to send
  * are left out.
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import { lazy } from '../../../src/base/lazy.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import { justBefore, TS_MAX, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { lazy } from '../../../base/lazy.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { keyAfter } from '../../../base/span.ts';
+import { justBefore, TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Publishing } from '../../catalog/publications.ts';

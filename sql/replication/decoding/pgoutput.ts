@@ -3,8 +3,8 @@
  * Message Formats" of PostgreSQL's manual. Transactions are sent after their commit, so protocol versions 1 to 3 are
  * the same.
  */
-import { ByteWriter } from '../../../src/base/bytes.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { PublicationDescriptor, Publishing } from '../../catalog/publications.ts';
 import { publishingOf } from '../../catalog/publications.ts';

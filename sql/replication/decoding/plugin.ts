@@ -1,6 +1,6 @@
 /** The interface of output plugins, and the buffer into which they write their messages. */
-import { ByteWriter } from '../../../src/base/bytes.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { PublishedOperation, Publishing } from '../../catalog/publications.ts';
 import { isPublishable } from '../../catalog/publications.ts';

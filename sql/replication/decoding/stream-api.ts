@@ -1,8 +1,8 @@
 /** The interface between a replication slot and the decoder, `LogicalStream`. */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import type { SteadyFeedPorts } from '../../../src/base/kv/steady-feed.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { SteadyFeedPorts } from '../../../base/kv/steady-feed.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';

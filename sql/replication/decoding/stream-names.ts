@@ -7,7 +7,7 @@ import type { DatabaseFeed } from '../../feed/database-feed.ts';
 import { CatalogObjectNames } from '../../pg-catalog/lookups/object-names.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 /** Printing a name needs no privilege. */
 const NO_USER = { oid: 0, name: '', isConnectedTo: () => false };

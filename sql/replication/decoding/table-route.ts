@@ -1,5 +1,5 @@
 /** Turns the changes of one table into those that a consumer receives, by the rules of its publications. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Publishing, RowOperation } from '../../catalog/publications.ts';

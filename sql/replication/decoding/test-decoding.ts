@@ -1,5 +1,5 @@
 /** The `test_decoding` plugin, which prints each change as a line of text. */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { PUBLISHED_OPERATIONS, type Publishing } from '../../catalog/publications.ts';
 import { fullName } from '../../parser/names/relation-names.ts';

@@ -1,5 +1,5 @@
 /** Prints values and type names for output plugins, by the consumer's settings and the catalog as of each commit. */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { isReg, withNames } from '../../binder/named-oids.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Datum } from '../../types/datum.ts';

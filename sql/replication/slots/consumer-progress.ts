@@ -2,7 +2,7 @@
  * Tracks what a stream has sent and what its consumer has acknowledged, and derives the progress to store in the slot.
  * An acknowledgement is capped at what was sent, so the slot never passes a commit that the consumer has not received.
  */
-import { maxTimestamp, TICKS_PER_MS, type Timestamp } from '../../../src/base/timestamp.ts';
+import { maxTimestamp, TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
 import type { OutputMessage } from '../decoding/stream-api.ts';
 import { confirmedBy, lsnOf } from '../lsn.ts';
 import type { StatusUpdate } from './replication-channel.ts';

@@ -1,8 +1,8 @@
 /** Removes slots, or frees their history, after a node has died, a database was dropped or a recovery has run. */
-import type { KvClient, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { protectionIn, releaseIn } from '../../../src/base/kv/protection-rows.ts';
-import { slotProtectionOwner } from '../../../src/base/kv/protections.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
+import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
+import { protectionIn, releaseIn } from '../../../base/kv/protection-rows.ts';
+import { slotProtectionOwner } from '../../../base/kv/protections.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { dropIfOrphaned } from './slot-lock.ts';
 import { currentRecovery, deleteSlot, slotDefinitions } from './slot-rows.ts';
 import { SlotStore } from './slot-store.ts';

@@ -2,9 +2,9 @@
  * The cluster-wide lock that admits one consumer to a slot. The session of a temporary slot takes it before it creates
  * the slot, and holds it until the slot is dropped. A temporary slot whose lock is free has therefore lost its session.
  */
-import type { AdvisoryLockOptions, KvAdvisoryLock } from '../../../src/base/kv/kv-advisory-lock.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { AdvisoryLockOptions, KvAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SlotDefinition } from './slot-rows.ts';
 import { SlotStore } from './slot-store.ts';
 

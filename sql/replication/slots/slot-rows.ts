@@ -2,14 +2,14 @@
  * The stored form of replication slots. A slot is a row in the system span, so every node sees it and no backup
  * includes it. Its protection is a second row, which is always written in the same transaction.
  */
-import { must } from '../../../src/base/assert.ts';
-import { asBuffer } from '../../../src/base/bytes.ts';
-import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../../src/base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { protectionIn, releaseIn } from '../../../src/base/kv/protection-rows.ts';
-import { slotProtectionOwner, type Protection } from '../../../src/base/kv/protections.ts';
-import { prefixSpan, type Key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { protectionIn, releaseIn } from '../../../base/kv/protection-rows.ts';
+import { slotProtectionOwner, type Protection } from '../../../base/kv/protections.ts';
+import { prefixSpan, type Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { PluginName } from '../decoding/stream-api.ts';
 import { lsnOf } from '../lsn.ts';
 

@@ -2,11 +2,11 @@
  * The transactions on replication slots. Each changes a slot and its protection atomically, and is safe to repeat after
  * an ambiguous commit. The caller takes the slot's lock (slot-lock.ts).
  */
-import type { KvClient, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { advanceIn, protectIn } from '../../../src/base/kv/protection-rows.ts';
-import { slotProtectionOwner } from '../../../src/base/kv/protections.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import { addMs, maxTimestamp, TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { advanceIn, protectIn } from '../../../base/kv/protection-rows.ts';
+import { slotProtectionOwner } from '../../../base/kv/protections.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import { addMs, maxTimestamp, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { slotInUse, slotLost, undefinedSlot } from './slot-errors.ts';

@@ -4,10 +4,10 @@
  *
  * The consumer's replies arrive by callback. A timer stores its progress and enforces `wal_sender_timeout`.
  */
-import { untilAborted } from '../../../src/base/cancellation.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { OutputBatch } from '../decoding/stream-api.ts';

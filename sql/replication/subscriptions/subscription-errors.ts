@@ -1,5 +1,5 @@
 /** How the errors of a subscription's worker are stored and shown. */
-import { PublisherError } from '../../../src/base/publishers.ts';
+import { PublisherError } from '../../../base/publishers.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';

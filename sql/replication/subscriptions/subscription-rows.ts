@@ -6,14 +6,14 @@
  * worker is meant to run. ALTER and DROP SUBSCRIPTION delete it without reading the other rows, so they fence the
  * worker, and a busy worker cannot abort them.
  */
-import { asBuffer } from '../../../src/base/bytes.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import { encodeId } from '../../../src/base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { encodeId } from '../../../base/kv/keyspace.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { copyJournalKey, subscriptionKey } from '../../catalog/store/catalog-keys.ts';
 import { rowsIn } from '../../catalog/store/txn-catalog.ts';
 import { CopyJournal } from '../apply/copy-journal.ts';

@@ -1,5 +1,5 @@
 /** Implements `pg_cancel_backend()` and `pg_terminate_backend()` for sessions on any node. */
-import { wait } from '../../../src/base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../../exec/evaluation-wait.ts';

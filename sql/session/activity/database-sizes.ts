@@ -1,7 +1,7 @@
 /** Implements `pg_database_size`: the size of each database's catalog, rows and index entries. */
-import type { Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
 import { databasesOf } from '../../catalog/roles/databases.ts';
 import { ownedObject, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';

@@ -1,6 +1,6 @@
 /** What a session shows of itself to other sessions, on this node and on others. */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { TableUse } from '../../../src/base/kv/lock-queue.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import type { SessionEncryption } from '../session-api.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 

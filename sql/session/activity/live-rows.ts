@@ -2,13 +2,13 @@
  * Produces the rows of the set-returning functions in sql/functions/system/server-sets.ts, such as those behind
  * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement.
  */
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
+import { prefixSpan } from '../../../base/span.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { scanRows } from '../stats/cluster-scans.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { EXTENSIONS } from '../../objects/extension/extensions.ts';
 import { rowMaker } from '../../catalog/system/system-row.ts';
@@ -40,7 +40,7 @@ import { microsOf } from '../session-env.ts';
 import { ALL_SETTINGS } from '../settings/setting-definitions.ts';
 import type { SettingDefinition } from '../settings/setting-kinds.ts';
 import { SUPERUSER_SETTINGS } from '../settings/superuser-settings.ts';
-import { run } from '../../../src/base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import { readAllMaintenance, maintenanceOf } from '../../statistics/table-maintenance.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
 import { inetOfHost } from '../../types/modules/inet.ts';

@@ -6,16 +6,16 @@
  * As in PostgreSQL, a row lock appears as a lock on the id of the transaction that holds it. The first waiter waits for
  * that transaction and holds the `tuple` lock. Later waiters wait for the `tuple` lock.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { LockParty, LockQueue } from '../../../src/base/kv/lock-queue.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { excludes } from '../../../src/base/kv/lock-strength.ts';
-import { ADVISORY_LOCKS_SPAN, tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { spanContains } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { LockParty, LockQueue } from '../../../base/kv/lock-queue.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
+import { ADVISORY_LOCKS_SPAN, tableIdOf } from '../../../base/kv/keyspace.ts';
+import { spanContains } from '../../../base/span.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { NodeView, ReportedSession } from './peer-sessions.ts';
-import { LONG_NAMES } from '../../../src/base/kv/kv-advisory-lock.ts';
+import { LONG_NAMES } from '../../../base/kv/kv-advisory-lock.ts';
 
 const TABLE_MODES: Readonly<Record<LockStrength, string>> = {
   'key share': 'RowShareLock',

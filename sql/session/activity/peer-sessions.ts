@@ -2,8 +2,8 @@
  * Lists and signals sessions across the cluster. Each node reports its own sessions to its peers, and cancels or
  * terminates them on request. A node that does not respond in time appears to have no sessions.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { LockQueue } from '../../../src/base/kv/lock-queue.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import {
@@ -17,7 +17,7 @@ import type { SessionEncryption } from '../session-api.ts';
 import type { KnownSession, SessionActivity } from './known-session.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import { QUESTIONS } from '../questions.ts';
-import type { PeerQuestion } from '../../../src/base/kv/peer-question.ts';
+import type { PeerQuestion } from '../../../base/kv/peer-question.ts';
 import { forOlderRelease } from '../stats/older-statement-stats.ts';
 
 /** A session as reported by its node. */

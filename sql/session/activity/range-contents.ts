@@ -1,12 +1,7 @@
 /** Says which tables a range holds, and names it after them, such as `shop.orders and 3 more`. */
-import {
-  indexPrefix,
-  indexPrefixOf,
-  TABLES_SPAN,
-  tableSpan,
-} from '../../../src/base/kv/keyspace.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { prefixSpan, spansOverlap } from '../../../src/base/span.ts';
+import { indexPrefix, indexPrefixOf, TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { prefixSpan, spansOverlap } from '../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { FIRST_SCHEMA } from '../../catalog/store/txn-catalog.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';

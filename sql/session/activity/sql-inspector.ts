@@ -2,14 +2,14 @@
  * Gives monitoring tools, such as the console, table names and lock waits without a session. It checks no privileges,
  * so the caller must.
  */
-import type { SpanMeasure } from '../../../src/base/span-measure.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import { run } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { LockParty } from '../../../src/base/kv/lock-queue.ts';
+import type { SpanMeasure } from '../../../base/span-measure.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import { run } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { ADVISORY_LOCKS_SPAN, indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { LockParty } from '../../../base/kv/lock-queue.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';

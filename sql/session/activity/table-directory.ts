@@ -2,13 +2,13 @@
  * Reads the tables of all databases at one snapshot, for monitoring tools. A database's descriptors are read again only
  * after its schema version has changed.
  */
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { LongWork } from '../../../src/base/long-work.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { LongWork } from '../../../base/long-work.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { databasesOf } from '../../catalog/roles/databases.ts';
 import type { Database, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';

@@ -2,11 +2,11 @@
  * Applies a publisher's changes within the worker's current transaction, in their order. They run in windows: the keys
  * that a window needs are read first, with one request for each table, and its changes then run without waiting.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,8 +2,8 @@
  * The row writers of a subscription's worker. They enforce constraints and maintain indexes like those of any
  * statement. Statement-level triggers do not fire.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';

@@ -4,11 +4,11 @@
  *
  * A batch that fails is split in halves until one source transaction remains. All earlier ones are then committed.
  */
-import { must } from '../../../src/base/assert.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { parseStatements } from '../../parser/parse.ts';

@@ -1,6 +1,6 @@
 /** Resolves the tables that a publisher names to the local tables of a subscription. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';

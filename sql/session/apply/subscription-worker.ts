@@ -3,11 +3,11 @@
  * Each table remembers the position of the snapshot from which it was copied, and ignores the transactions below it. So
  * tables that were copied at different times share one stream.
  */
-import { must } from '../../../src/base/assert.ts';
-import { untilAborted } from '../../../src/base/cancellation.ts';
-import type { PublisherConnection, ReplicationStream } from '../../../src/base/publishers.ts';
-import { PublisherError } from '../../../src/base/publishers.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import type { PublisherConnection, ReplicationStream } from '../../../base/publishers.ts';
+import { PublisherError } from '../../../base/publishers.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,16 +2,16 @@
  * The initial copy of one table. It commits in batches, so its size is not limited by that of a transaction. Each batch
  * reads and writes the table's row count, and journals the keys that it inserts (SUB-2).
  */
-import { must } from '../../../src/base/assert.ts';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { PublisherError } from '../../../src/base/publishers.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { PublisherError } from '../../../base/publishers.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -2,10 +2,10 @@
  * The session in which a subscription's worker writes. It belongs to the subscription's owner and has the replica role,
  * so foreign keys are not checked and only replica and always triggers fire.
  */
-import { cancellationOf } from '../../../src/base/cancellation.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run } from '../../../src/base/steps.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import { rolesIn } from '../../catalog/roles/databases.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';

@@ -2,10 +2,10 @@
  * Reads the catalog as a transaction sees it, by updating a state that was read earlier. Usually only the descriptors
  * that have changed are read. If those are not known, all are read and compared with the earlier ones.
  */
-import type { Counters } from '../../../src/base/counters.ts';
-import type { LongWork } from '../../../src/base/long-work.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { KvRow } from '../../../src/base/kv/kv-client.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type { LongWork } from '../../../base/long-work.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import { seenFrom } from '../../catalog/store/catalog-cache.ts';
 import type { CatalogView } from '../../catalog/store/catalog-changes.ts';
@@ -23,7 +23,7 @@ import { KINDS } from '../../objects/all-kinds.ts';
 import { LayeredMap } from '../../pg-catalog/layered-map.ts';
 import type { CatalogLists } from '../../pg-catalog/schema-snapshot.ts';
 import { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 
 export const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
 

@@ -2,9 +2,9 @@
  * A node caches the last few versions of each database's catalog in full, for the system tables. Each statement makes
  * one read to find out which version its snapshot sees.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import type { Counters } from '../../../src/base/counters.ts';
-import type { LongWork } from '../../../src/base/long-work.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type { LongWork } from '../../../base/long-work.ts';
 import type { SystemTables } from '../../pg-catalog/system-catalog.ts';
 import { LatestTables, SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';

@@ -1,10 +1,10 @@
 /** Serves the rows of system tables to a session, from the version of the catalog that it sees. */
-import { must } from '../../../src/base/assert.ts';
-import { run } from '../../../src/base/steps.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { KvCursor, TableFence } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import { run } from '../../../base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { KvCursor, TableFence } from '../../../base/kv/kv-client.ts';
 import { SortedRows } from '../../pg-catalog/sorted-rows.ts';
 import type { SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';

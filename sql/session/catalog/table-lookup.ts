@@ -2,7 +2,7 @@
  * Name resolution for a session. It serves the planner (`StatementNames`), the sequence functions, and statements that
  * have no plan, such as COPY, SHOW RANGES and SPLIT AT.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { PrivilegesPort } from '../../binder/access/access-log.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import type { CatalogNames, FindCollation, FindType } from '../../catalog/catalog-names.ts';

@@ -1,7 +1,7 @@
 /** How statements and commits ask for a replay of their transaction block (TXN-21). Implemented in replay.ts. */
-import type { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Portal } from '../run/portal.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 
 export interface BlockReplayer {
   /**

@@ -2,10 +2,10 @@
  * A statement that a client has run in a transaction block. The read set remembers it for each of its reads, so that a
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
-import type { TxnStatement } from '../../../src/base/kv/kv-client.ts';
+import type { TxnStatement } from '../../../base/kv/kv-client.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import type { CurrentUser } from '../state/session-user.ts';
-import type { ReadAdvisor } from '../../../src/base/kv/read-advisor.ts';
+import type { ReadAdvisor } from '../../../base/kv/read-advisor.ts';
 
 /**
  * The read set keeps a statement until its transaction ends. A longer text is therefore cut, unless its message fits

@@ -2,17 +2,17 @@
  * Adds the detail and the hint to a 40001: what changed, which statement had read it, and what would avoid the
  * conflict. The primary message stays PostgreSQL's, because drivers and users search for it.
  */
-import { ByteDecodeError } from '../../../src/base/bytes.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import { ByteDecodeError } from '../../../base/bytes.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import {
   isExistenceCheck,
   keyAfter,
   prefixSpan,
   spanContains,
   spanCovers,
-} from '../../../src/base/span.ts';
-import { CATALOG_SPAN, ROW_END, indexPrefix, tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import { ReadConflict, SchemaMismatch, KvError } from '../../../src/base/kv/kv-errors.ts';
+} from '../../../base/span.ts';
+import { CATALOG_SPAN, ROW_END, indexPrefix, tableIdOf } from '../../../base/kv/keyspace.ts';
+import { ReadConflict, SchemaMismatch, KvError } from '../../../base/kv/kv-errors.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
@@ -25,10 +25,10 @@ import type { SessionContext, PrivilegeContext, SessionWith } from '../state/ses
 import type { BlockStatement } from './block-statement.ts';
 import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { newestIn } from '../../catalog/store/txn-catalog.ts';
-import { hidePasswords, mayContainPassword } from '../../../src/base/hide-passwords.ts';
-import { shortenStatement } from '../../../src/base/shorten-statement.ts';
+import { hidePasswords, mayContainPassword } from '../../../base/hide-passwords.ts';
+import { shortenStatement } from '../../../base/shorten-statement.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;

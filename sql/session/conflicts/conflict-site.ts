@@ -2,14 +2,9 @@
  * Works out which statement and which table a serialization conflict concerns. The error message
  * (conflict-message.ts) and `pg_stat_conflicts` both report this.
  */
-import { CATALOG_SPAN, tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import {
-  KvError,
-  LeaderChange,
-  ReadConflict,
-  SchemaMismatch,
-} from '../../../src/base/kv/kv-errors.ts';
-import { spanContains } from '../../../src/base/span.ts';
+import { CATALOG_SPAN, tableIdOf } from '../../../base/kv/keyspace.ts';
+import { KvError, LeaderChange, ReadConflict, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { spanContains } from '../../../base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,8 +2,8 @@
  * Chooses whether a replay draws new sequence numbers and clock readings (TXN-27). New ones are always right, but
  * cannot match if the client has seen the old ones. Each kind is tried until it fails for a reason that would recur.
  */
-import type { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { isStaleSnapshot } from '../../../src/base/kv/kv-errors.ts';
+import type { KvError } from '../../../base/kv/kv-errors.ts';
+import { isStaleSnapshot } from '../../../base/kv/kv-errors.ts';
 import type { BlockLog, LoggedStatement } from './block-log.ts';
 import { OutdatedDraws } from './draw-order.ts';
 import { ReplayStopped } from './replay-failure.ts';

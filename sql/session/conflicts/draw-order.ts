@@ -6,14 +6,14 @@
  * also stores the value, as in a ledger that reads its newest entry. Those scans must be unchanged since the value was
  * drawn.
  */
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, minTimestamp, unixMsOf } from '../../../src/base/timestamp.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { ReadConflict } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, minTimestamp, unixMsOf } from '../../../base/timestamp.ts';
 import type { ColumnDescriptor, SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { ColumnUse } from '../../plan/column-uses.ts';
 import { isClockType, isNumberType } from '../../plan/column-uses.ts';

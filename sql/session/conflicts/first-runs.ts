@@ -8,7 +8,7 @@
  *
  * This happens once for each site, and the wait is bounded and never ends with an error.
  */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { LruCache } from '../node/lru-cache.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
 import { QUESTIONS } from '../questions.ts';

@@ -3,8 +3,8 @@
  * cluster. A node loads the key when it starts, and merges its own sites into it in the background after it has learned
  * something. Older releases ignore the key, and losing it only costs a few conflicts.
  */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { READ_SITES_KEY } from '../../catalog/store/catalog-keys.ts';
 import { readJson, writeJson } from '../../statistics/table-maintenance.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';

@@ -12,8 +12,8 @@
  *
  * Only the number of conflicts and waits depends on this table. The least recently used site is evicted.
  */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import type { ReadOutcome, ReservationMode } from '../../../src/base/kv/read-advisor.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { ReadOutcome, ReservationMode } from '../../../base/kv/read-advisor.ts';
 import type { SessionEnv } from '../session-env.ts';
 import { ReservationBenefit } from './reservation-benefit.ts';
 import { QUESTIONS } from '../questions.ts';

@@ -6,11 +6,11 @@
  * the one that the client received. It is then validated at COMMIT like any other. Otherwise the old run is restored,
  * and the client gets the original conflict.
  */
-import { must } from '../../../src/base/assert.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../base/kv/kv-errors.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';

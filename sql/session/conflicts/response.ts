@@ -6,7 +6,7 @@
  * response therefore costs only a copy, and is examined only if its block is replayed.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';

@@ -9,8 +9,8 @@ import type {
   ConflictRole,
   ReadOutcome,
   ReservationAdvice,
-} from '../../../src/base/kv/read-advisor.ts';
-import type { ReadConflict } from '../../../src/base/kv/kv-errors.ts';
+} from '../../../base/kv/read-advisor.ts';
+import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RowAccess } from '../../catalog/roles/row-access.ts';
 import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';

@@ -3,10 +3,10 @@
  * statement is added to the block's log. A run during a replay sends nothing to the client, and is compared with the
  * log (replay.ts). Statements in autocommit mode are not recorded.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { KvError, isAbort } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Work } from '../../../base/work.ts';
+import { KvError, isAbort } from '../../../base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';

@@ -1,5 +1,5 @@
 /** A function that waits must not use a privilege that was revoked during the wait. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { COORD } from '../../coord/coord-schema.ts';

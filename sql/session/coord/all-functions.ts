@@ -1,5 +1,5 @@
 /** The functions of the `coord` extension, and the script that installs the extension. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { COORD, COORD_TABLES } from '../../coord/coord-schema.ts';
 import type { CoordFunction } from './coord-function.ts';
 import { NEXT_FUNCTION } from './counters.ts';

@@ -3,8 +3,8 @@
  * EXECUTE privilege work as for any other. Its language is `internal`, and its body is the symbol of the
  * implementation.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

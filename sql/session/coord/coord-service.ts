@@ -2,10 +2,10 @@
  * A node's background service for the `coord` extension. Once started, it expires leases and sweeps outcomes in every
  * database that has the extension. Its other calls work without a start, and cost nothing until they are used.
  */
-import { cancellationOf } from '../../../src/base/cancellation.ts';
-import type { KvClient, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { run, type Steps } from '../../../src/base/steps.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { run, type Steps } from '../../../base/steps.ts';
 import { databasesOf } from '../../catalog/roles/databases.ts';
 import { NO_ROLE, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { CoordServices } from '../../coord/coord-services.ts';

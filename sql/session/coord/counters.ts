@@ -1,5 +1,5 @@
 /** `coord.next()`: numbers without gaps. A query that does nothing else has a faster route (point-counter.ts). */
-import { wait } from '../../../src/base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
 import { NEXT, lockCounter, writeCounter } from '../../coord/counter-rows.ts';
 import { lockOptions } from '../run/execution.ts';

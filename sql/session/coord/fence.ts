@@ -1,11 +1,11 @@
 /** `coord.fence(name, token)`: lets the transaction commit only while the lock is granted with this token. */
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { pointSpan } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Key } from '../../../base/span.ts';
+import { pointSpan } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import { coordTable } from '../../coord/coord-tables.ts';

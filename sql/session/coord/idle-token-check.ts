@@ -2,8 +2,8 @@
  * Aborts the transaction of an idle session once one of its fencing tokens is stale. Such a transaction can never
  * commit, but its row locks would block the next lock holder for as long as its client is paused.
  */
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { run } from '../../../src/base/steps.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { run } from '../../../base/steps.ts';
 import type { SessionTimer } from '../session-env.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { FencingTokens } from '../transaction/fencing-tokens.ts';

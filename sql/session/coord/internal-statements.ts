@@ -1,6 +1,6 @@
 /** Runs the extension's own SQL within a session's transaction. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Variables } from '../../binder/variables.ts';
 import { BOOTSTRAP, NO_ROLE } from '../../catalog/roles/roles-descriptor.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';

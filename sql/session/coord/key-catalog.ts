@@ -2,9 +2,9 @@
  * The tables of etcd's keys, and the privileges on them, for calls outside a session. They are computed once for each
  * state of the node's catalog cache, which schema and role changes invalidate before they are acknowledged.
  */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { run, wait, type Steps } from '../../../src/base/steps.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { run, wait, type Steps } from '../../../base/steps.ts';
 import { relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
 import { ownedObject, privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import { ROLES_ID, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';

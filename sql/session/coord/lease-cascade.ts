@@ -5,9 +5,9 @@
  * in a nested session, which shares the caller's transaction but not its user, query, cursors, temporary tables or
  * fencing tokens. If the deletion fails or is slow, it is undone and the caller's transaction continues.
  */
-import { cancellationOf } from '../../../src/base/cancellation.ts';
-import { isAbort } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import { isAbort } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { notSupported, queryCanceled } from '../../errors/sql-error.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { checkDeferred } from '../statements/deferred-checks.ts';

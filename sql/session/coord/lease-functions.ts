@@ -1,6 +1,6 @@
 /** `coord.grant_lease`, `coord.renew_lease` and `coord.revoke_lease`. */
-import { must } from '../../../src/base/assert.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole, type RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { coordTable } from '../../coord/coord-tables.ts';

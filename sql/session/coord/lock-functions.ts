@@ -1,9 +1,9 @@
 /** `coord.lock`, `coord.try_lock` and `coord.unlock`. */
-import { cancellationOf } from '../../../src/base/cancellation.ts';
-import type { TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { run, wait, type Steps } from '../../../src/base/steps.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { run, wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';

@@ -1,9 +1,9 @@
 /** The part of COMMIT that records the outcome of a transaction that `coord.name_transaction()` has named. */
-import { must } from '../../../src/base/assert.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { addMs } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { addMs } from '../../../base/timestamp.ts';
 import { coordTable } from '../../coord/coord-tables.ts';
 import type { Outcome, OutcomeId } from '../../coord/outcomes/outcome-rows.ts';
 import {

@@ -1,5 +1,5 @@
 /** `coord.revision()` and `coord.last_revision()`: the timestamps of a transaction's snapshot and of a commit. */
-import { wait } from '../../../src/base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { CoordFunction } from './coord-function.ts';
 
 /** Returns the position from which a watch continues after what the transaction reads. */

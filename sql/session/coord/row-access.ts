@@ -2,8 +2,8 @@
  * The checks that a native function makes in place of the planner, because it reads and writes the extension's tables
  * directly: the transaction's access mode, and row security. Table privileges do not apply to these functions.
  */
-import { assert, must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { assert, must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Command } from '../../binder/access/access-log.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

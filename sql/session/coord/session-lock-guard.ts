@@ -5,13 +5,13 @@
  * the rows, and a restore has no token. The exception gives no role a new right, because it is limited to the table's
  * owner, who could also reset the parameter. It cannot affect a lock holder, because the lock must be free.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { fencedBy } from '../../catalog/tables/fenced-by.ts';

@@ -2,9 +2,9 @@
  * Reports a stale fencing token as 55Q01. The key-value layer reports the failed existence check as a serialization
  * conflict, which clients would retry although no retry can succeed.
  */
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -3,13 +3,13 @@
  * name that a SECURITY DEFINER function gives is the one that its caller asks about. In a security-restricted
  * operation, such as a trigger that the end of a lease fires, they belong to the owner.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
-import { addMs } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
+import { addMs } from '../../../base/timestamp.ts';
 import { coordTable, newestCoordTable } from '../../coord/coord-tables.ts';
 import type { Outcome, OutcomeId } from '../../coord/outcomes/outcome-rows.ts';
 import { RETENTION_MS, readOutcome, writeOutcome } from '../../coord/outcomes/outcome-rows.ts';

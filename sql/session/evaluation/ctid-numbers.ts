@@ -7,7 +7,7 @@
  * - A key keeps its number for a whole generation. A generation ends only between transactions, once it has grown
  *   large. The last numbers of the previous generation still identify their rows, but can no longer be ordered.
  */
-import type { Key } from '../../../src/base/span.ts';
+import type { Key } from '../../../base/span.ts';
 import type { SessionEnv } from '../session-env.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,8 +2,8 @@
  * Helpers for callers that decode values with `Session.reading()`. Decoding an object name, as in a `regclass[]`, may
  * have to wait for the catalog.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { run } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { run } from '../../../base/steps.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 
 export function isCatalogWait(error: unknown): error is EvaluationWait {

@@ -2,9 +2,9 @@
  * What SQL functions can ask of the session: clocks, names, settings and sequences. A context is created or reset at
  * the start of each statement. Anything expensive is looked up on first use.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { CatalogObjectNames } from '../../pg-catalog/lookups/object-names.ts';
 import { EvaluationWait, evaluationRecord, once } from '../../exec/evaluation-wait.ts';
 import type {
@@ -43,9 +43,9 @@ import { newestSystemCatalog, systemCatalog } from '../catalog/system-rows.ts';
 import { isCurrentDatabase, withCatalog } from '../catalog/table-lookup.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../../catalog/temporary/temporary-rows.ts';
-import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
-import type { KvReads, KvTxn } from '../../../src/base/kv/kv-client.ts';
-import { publishedTimestamp } from '../../../src/base/kv/run-transaction.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import type { KvReads, KvTxn } from '../../../base/kv/kv-client.ts';
+import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
@@ -54,7 +54,7 @@ import { liveBytesOf } from '../stats/span-sizes.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
-import { hidePasswords } from '../../../src/base/hide-passwords.ts';
+import { hidePasswords } from '../../../base/hide-passwords.ts';
 import { slotHooks } from '../replication/slot-functions.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';

@@ -1,6 +1,6 @@
 /** Suspends an evaluation while a worker process computes one of its calls, or to let other sessions run. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { EvaluationRecord } from '../../exec/evaluation-wait.ts';
 import { OffloadWait, evaluationRecord } from '../../exec/evaluation-wait.ts';
@@ -9,7 +9,7 @@ import type { CallRunner } from '../../functions/offloaded-call.ts';
 import { callSettingsOf } from '../../functions/offloaded-call.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { areIdentical } from '../../types/identity.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import { largeCallCount } from '../../compile/large-call-count.ts';
 

@@ -5,10 +5,10 @@
  * authentication rules (src/app/pgwire/login) admit it without a role. By default they do so only for connections from
  * the node's own machine, and only while no rules are configured.
  */
-import { run } from '../../../src/base/steps.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { run } from '../../../base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import {
   ownedObject,
   privilegesOfRole,

@@ -12,7 +12,7 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
-import { passwordForms } from '../../../src/base/saslprep.ts';
+import { passwordForms } from '../../../base/saslprep.ts';
 import type { PasswordExchange, StretchPassword } from '../session-api.ts';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';

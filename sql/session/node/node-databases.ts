@@ -5,7 +5,7 @@
  * A state is created on first use. It is discarded when its database is dropped, or when it has neither sessions nor
  * the coord extension and too many other states are idle. Sessions of a dropped database are terminated.
  */
-import { run } from '../../../src/base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { databaseWithOid, databasesOf } from '../../catalog/roles/databases.ts';

@@ -1,8 +1,8 @@
 /** The state that the sessions of a node share. */
-import type { Publishers } from '../../../src/base/publishers.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
-import type { Backups } from '../../../src/base/kv/backups.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { Publishers } from '../../../base/publishers.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Backups } from '../../../base/kv/backups.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { CoordServices } from '../../coord/coord-services.ts';
 import type { WatchFeeds } from '../../coord/watch/feed-registry.ts';
@@ -31,7 +31,7 @@ import type { StatementStats } from '../stats/statement-stats.ts';
 import type { CacheMemory } from '../run/cache-memory.ts';
 import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../activity/known-session.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { RunnerReport } from '../subscriptions/subscription-runner.ts';
 import type { ActiveSlots } from '../../replication/slots/active-slots.ts';
 

@@ -14,12 +14,12 @@
  * alive, and the read position of a dead node is removed. A node that finds its own position removed terminates its
  * listening sessions, because they may have missed notifications.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
-import type { KvClient, KvTxn, LockOptions } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { KvAdvisoryLock } from '../../../src/base/kv/kv-advisory-lock.ts';
-import { NOTIFICATIONS_SPAN } from '../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import type { KvClient, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { KvAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
+import { NOTIFICATIONS_SPAN } from '../../../base/kv/keyspace.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Notification } from '../session-api.ts';

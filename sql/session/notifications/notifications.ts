@@ -3,9 +3,9 @@
  * notifications are queued until the session is outside a transaction block and is idle, or about to become idle. The
  * connection then sends them to the client.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvTxn, SetAside } from '../../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvTxn, SetAside } from '../../../base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';

@@ -1,9 +1,9 @@
 /** Runs the commands of a `replication=database` connection, apart from SQL and START_REPLICATION. */
-import { asBuffer } from '../../../src/base/bytes.ts';
-import { ROW_END, SYSTEM_SPAN } from '../../../src/base/kv/keyspace.ts';
-import { publishedTimestamp, runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { ROW_END, SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
+import { publishedTimestamp, runTransaction } from '../../../base/kv/run-transaction.ts';
+import type { Key } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import { inFailedTransaction } from '../../errors/sql-error.ts';
 import { formatLsn, lsnOf } from '../../replication/lsn.ts';
 import type { CreateSlotCommand } from '../../replication/slots/command-parser.ts';

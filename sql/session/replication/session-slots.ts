@@ -2,9 +2,9 @@
  * The replication slots that one session holds: its temporary slots, and the slot that its running command or function
  * uses. Slot operations run in transactions of their own, so a rollback does not undo them.
  */
-import type { KvAdvisoryLock } from '../../../src/base/kv/kv-advisory-lock.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import type { KvAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { SINCE } from '../../../base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ActiveSlot } from '../../replication/slots/active-slots.ts';

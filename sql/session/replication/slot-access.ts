@@ -1,5 +1,5 @@
 /** What the replication commands and the slot functions share: the privilege check, and opening a slot's decoder. */
-import { slotProtectionOwner } from '../../../src/base/kv/protections.ts';
+import { slotProtectionOwner } from '../../../base/kv/protections.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -1,8 +1,8 @@
 /** The session's part of the SQL functions on replication slots (sql/functions/system/slot-functions.ts). */
-import { heapHasRoomFor } from '../../../src/base/heap-gauge.ts';
-import { publishedTimestamp } from '../../../src/base/kv/run-transaction.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { minTimestamp, type Timestamp } from '../../../src/base/timestamp.ts';
+import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
+import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
+import { wait } from '../../../base/steps.ts';
+import { minTimestamp, type Timestamp } from '../../../base/timestamp.ts';
 import { allocationFailure } from '../../errors/out-of-memory.ts';
 import { SqlError, invalidParameterValue, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

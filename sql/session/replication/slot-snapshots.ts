@@ -2,8 +2,8 @@
  * The snapshot of CREATE_REPLICATION_SLOT, from which a consumer copies the tables. It is a historical read at the
  * slot's consistent point. While it is in use, the session renews the slot's protection, so the copy has no time limit.
  */
-import { must } from '../../../src/base/assert.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateSlotCommand } from '../../replication/slots/command-parser.ts';

@@ -1,7 +1,7 @@
 /** The cluster-wide rows of `pg_replication_slots`, `pg_stat_replication` and `pg_stat_replication_slots`. */
-import { slotProtectionOwner } from '../../../src/base/kv/protections.ts';
-import { TICKS_PER_MS, type Timestamp } from '../../../src/base/timestamp.ts';
-import { SINCE } from '../../../src/base/version.ts';
+import { slotProtectionOwner } from '../../../base/kv/protections.ts';
+import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { confirmedBy, lsnOf } from '../../replication/lsn.ts';

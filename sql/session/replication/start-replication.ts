@@ -1,6 +1,6 @@
 /** START_REPLICATION: claims the slot, opens its decoder, and ties the stream's end to the session's. */
-import { must } from '../../../src/base/assert.ts';
-import { publishedTimestamp } from '../../../src/base/kv/run-transaction.ts';
+import { must } from '../../../base/assert.ts';
+import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import { invalidParameterValue } from '../../errors/sql-error.ts';
 import { confirmedBy, formatLsn, lsnOf } from '../../replication/lsn.ts';
 import type { StartCommand } from '../../replication/slots/command-parser.ts';

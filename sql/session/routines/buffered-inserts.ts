@@ -4,8 +4,8 @@
  * message or an error, and when the routine or the queued triggers end. Nothing is buffered while an exception handler
  * could catch the failure of one row.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { datumBytes } from '../../exec/memory-budget.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';

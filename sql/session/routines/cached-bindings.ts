@@ -5,7 +5,7 @@
  * was built from is the newest. One built by a transaction that has changed the schema is valid only in that
  * transaction, until its next schema change.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { BindContext } from '../../binder/bind-context.ts';
 import { ParameterTypes } from '../../binder/parameters.ts';
 import { bindQuery } from '../../binder/queries/query.ts';

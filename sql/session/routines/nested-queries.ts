@@ -2,7 +2,7 @@
  * Runs the queries that built-in functions, such as those of `tablefunc`, receive as text. They run like the queries of
  * a user-defined STABLE function.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Variables } from '../../binder/variables.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,10 +2,10 @@
  * Runs the statements of a routine in the session's transaction. Each can restart individually, like a client's
  * statement. The snapshot advances only if everything that the enclosing statements have read is unchanged.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';

@@ -1,8 +1,8 @@
 /** Runs the functions, procedures and triggers of one session, in its transaction. Calls are strictly nested. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -50,9 +50,9 @@ import { coordFunction } from '../coord/all-functions.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import { isStatementError } from '../../exec/triggers/trigger-host.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Key } from '../../../base/span.ts';
+import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { BufferedInserts } from './buffered-inserts.ts';
 import type { LanguageOptions } from '../../routines/language-options.ts';

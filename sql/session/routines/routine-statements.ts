@@ -1,6 +1,6 @@
 /** CALL and DO, and the validation of a newly created routine's body. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { bindVariableType } from '../../binder/declared-types.ts';
 import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
 import { bindProcedureCall } from '../../binder/calls/routine-calls.ts';
@@ -29,7 +29,7 @@ import { bindCacheable, planCacheable } from './cached-bindings.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { reportExtraCheck } from '../../routines/language-options.ts';
 import { isReg, withNames } from '../../binder/named-oids.ts';
-import { hidePasswords } from '../../../src/base/hide-passwords.ts';
+import { hidePasswords } from '../../../base/hide-passwords.ts';
 import { withValues } from '../run/bound-parameters.ts';
 
 type CallSource = Pick<Job, 'text' | 'prepared' | 'variables'>;

@@ -3,13 +3,13 @@ import type { Activation } from '../../routines/activation.ts';
 import type { BufferedInserts } from './buffered-inserts.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Firing, TriggerHost } from '../../exec/triggers/trigger-host.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { RoutineHost } from '../../routines/host.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 
 /** Implemented by `RoutineRunner`. */

@@ -1,6 +1,6 @@
 /** The parts of a trigger call that do not depend on its host: the WHEN condition, NEW, OLD and the TG_ variables. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { bindTriggerCondition } from '../../binder/trigger-conditions.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';

@@ -2,8 +2,8 @@
  * Converts an AS OF SYSTEM TIME clause to a cluster timestamp. An interval is relative to the cluster's clock, not to
  * the session's `now()`.
  */
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TICKS_PER_MS, maxTimestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TICKS_PER_MS, maxTimestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AsOf } from '../../parser/ast/ast.ts';

@@ -3,15 +3,10 @@
  * resumes when all reads have been served at a single point in time. A read that cannot be batched rejects with
  * `NotBatchable`, and its statement must be run alone.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type {
-  KvClient,
-  LatestGet,
-  LatestScan,
-  TableFence,
-} from '../../../src/base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KvClient, LatestGet, LatestScan, TableFence } from '../../../base/kv/kv-client.ts';
 import type { Execution } from '../../plan/execution.ts';
 
 class NotBatchable extends QuorateError<'not_together'> {

@@ -1,5 +1,5 @@
 /** Binds a session's statement, loading the names that it needs. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';

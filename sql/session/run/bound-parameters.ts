@@ -2,7 +2,7 @@
  * Pairs parameter values with a plan (TXN-28). A datum has no type tag, and a schema change can make the planner infer
  * other parameter types. So a plan gets values only through `withValues`, which checks that they were decoded for it.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError, serializationFailure } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -4,7 +4,7 @@
  */
 import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN } from '../../types/sql-type.ts';

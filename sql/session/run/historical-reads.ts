@@ -6,10 +6,10 @@
  * The current schema is tried first, because it is cached and has usually not changed. The historical schema is read
  * only if a schema fence reports a mismatch, or if a name no longer resolves.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { AsOf } from '../../parser/ast/ast.ts';

@@ -2,9 +2,9 @@
  * Parses and plans long SQL texts in stages, yielding to the event loop in between. Short texts skip this, and do not
  * even read the clock.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { runToCompletion } from '../../../src/base/work.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Work } from '../../../base/work.ts';
+import { runToCompletion } from '../../../base/work.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { SLICE_MS } from '../../exec/time-slice.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';

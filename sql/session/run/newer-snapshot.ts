@@ -3,9 +3,9 @@
  * COMMITTED. The block's reads are validated first (TXN-13), so this never affects serializability. Queries of the
  * system catalogs are not among those reads.
  */
-import type { KvError } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';

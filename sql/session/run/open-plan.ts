@@ -1,6 +1,6 @@
 /** One attempt to execute a plan, up to its first batch of rows. */
-import type { Steps } from '../../../src/base/steps.ts';
-import type { KvReads } from '../../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { KvReads } from '../../../base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';
@@ -13,7 +13,7 @@ import { executionOf } from './execution.ts';
 import type { HistoricalReads } from './historical-reads.ts';
 import { RowStream } from './row-stream.ts';
 import { isPartOfLoad } from './statement-route.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { OutdatedDraws } from '../conflicts/draw-order.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 

@@ -5,16 +5,11 @@
  * A program whose plan is not cached is refused, and planned in the background for next time. A program is also refused
  * if its plan is for another version of the table, or if it needs session state other than the clock.
  */
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import { run } from '../../../src/base/steps.ts';
-import { CheckedWrites } from '../../../src/base/kv/checked-writes.ts';
-import type {
-  KvTxn,
-  LockOptions,
-  ProgramRunner,
-  TableFence,
-} from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { run } from '../../../base/steps.ts';
+import { CheckedWrites } from '../../../base/kv/checked-writes.ts';
+import type { KvTxn, LockOptions, ProgramRunner, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
 import { PeerKeyPrograms } from '../../coord/keys/key-program.ts';
 import { isKeyProgram } from '../../coord/keys/program-codec.ts';

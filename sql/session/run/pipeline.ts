@@ -6,7 +6,7 @@
  * A statement that cannot run in the batch takes the general path when its turn comes, and the statements after it are
  * batched again. The client sees no difference other than latency.
  */
-import { assert } from '../../../src/base/assert.ts';
+import { assert } from '../../../base/assert.ts';
 import type { Row } from '../../types/datum.ts';
 import type { BoundStatement, PipelineSink, ResultSink } from '../session-api.ts';
 import type { ResultColumn } from '../../types/result-column.ts';

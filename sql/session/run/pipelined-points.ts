@@ -5,10 +5,10 @@
  * Invariant: if one statement does not complete, no later one does. The leader guarantees this for writes (TXN-15).
  * Reads have no effects, so the results after a failed read are simply discarded.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import type { Execution } from '../../plan/execution.ts';
 import type { PlannedInsert } from '../../plan/statement-planner.ts';
 import type { LeaderWrite } from './row-program.ts';

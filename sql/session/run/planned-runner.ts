@@ -5,8 +5,8 @@
  */
 import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { BUILT_IN_PLANS, sharesBuiltInPlans } from './catalog-plans.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Query } from '../../parser/ast/ast.ts';

@@ -6,11 +6,11 @@
  * A result of `false` means that the general path must run the statement from the start. It has then had no effect,
  * except that an INSERT may have used up a sequence number.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { liftLiterals } from '../../parser/literals.ts';
@@ -22,7 +22,7 @@ import type { FormatContext } from '../../types/format-context.ts';
 import { programTriggers } from './program-triggers.ts';
 import { SentProgram, checkedInsertOf } from './row-program.ts';
 import { NO_ROW } from '../../compile/frame.ts';
-import { assert, must } from '../../../src/base/assert.ts';
+import { assert, must } from '../../../base/assert.ts';
 import { gatewayProgramContext } from '../evaluation/no-session.ts';
 import { executionOf } from './execution.ts';
 import { liftedValues } from './lifted-literals.ts';

@@ -2,8 +2,8 @@
  * Gives the executor the tables that it reaches through foreign keys, as the session's transaction sees them, with the
  * checks and defaults needed to write to them.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { DeferredConstraints } from '../../exec/constraints/deferred-constraints.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';

@@ -12,12 +12,12 @@
  * A program that the leader refuses is not sent there again for a number of executions, which doubles with each
  * refusal. Most refusals are caused by the statement itself and would recur.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { CheckedWrites, WriteRecorder } from '../../../src/base/kv/checked-writes.ts';
-import type { KvTxn, RowProgram, TableFence } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
-import { TS_ZERO, type Timestamp } from '../../../src/base/timestamp.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { CheckedWrites, WriteRecorder } from '../../../base/kv/checked-writes.ts';
+import type { KvTxn, RowProgram, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Execution } from '../../plan/execution.ts';
@@ -27,7 +27,7 @@ import { programContext } from '../evaluation/no-session.ts';
 import type { ProgramClock } from '../evaluation/no-session.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
 import { resolveTimeZone } from '../../types/zones/zone-names.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';

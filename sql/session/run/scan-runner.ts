@@ -3,10 +3,10 @@
  * checked privileges, and has added the row security policies to the conditions. If a fragment fails, the gateway runs
  * it locally and reports the error itself.
  */
-import { ByteWriter } from '../../../src/base/bytes.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run } from '../../../src/base/steps.ts';
-import type { KvCursor, ScanRunner } from '../../../src/base/kv/kv-client.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run } from '../../../base/steps.ts';
+import type { KvCursor, ScanRunner } from '../../../base/kv/kv-client.ts';
 import { rootFrame } from '../../plan/frame.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';

@@ -6,15 +6,15 @@
  * After a schema mismatch, the newest schema is tried first, because the node's cache may simply be stale. The schema
  * at the snapshot is tried next. If a lock or a write requires the newest schema, the snapshot advances instead.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { KvMark } from '../../../src/base/kv/kv-client.ts';
-import { KvError, SchemaMismatch, isAbort } from '../../../src/base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvMark } from '../../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch, isAbort } from '../../../base/kv/kv-errors.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { meterOf } from '../../../src/base/kv/meter.ts';
-import { cancellationOf } from '../../../src/base/cancellation.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';

@@ -6,7 +6,7 @@
  * A single-row statement that specifies its key (`Plan.pointRead`, `Plan.rowWrite`) has its own fast paths.
  * A fast path may give up before it has written or sent anything. The statement then runs through its plan's operators.
  */
-import type { Counters } from '../../../src/base/counters.ts';
+import type { Counters } from '../../../base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { UTF8 } from '../../types/text/encoding.ts';

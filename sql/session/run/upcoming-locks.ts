@@ -3,16 +3,11 @@
  * request can take them (cluster/gateway/locks/lock-ahead.ts). Each statement runs without its session, up to its lock
  * request. It can therefore have no effect, and one that needs a sequence or random numbers ends the prediction.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { run } from '../../../src/base/steps.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type {
-  KvTxn,
-  LockOptions,
-  TableFence,
-  UpcomingLock,
-} from '../../../src/base/kv/kv-client.ts';
-import { ProgramTxn, notInProgram, suspendForever } from '../../../src/base/kv/program-txn.ts';
+import type { Key } from '../../../base/span.ts';
+import { run } from '../../../base/steps.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { KvTxn, LockOptions, TableFence, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import { ProgramTxn, notInProgram, suspendForever } from '../../../base/kv/program-txn.ts';
 import type { Execution } from '../../plan/execution.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { gatewayProgramContext } from '../evaluation/no-session.ts';

@@ -9,12 +9,12 @@
  * Each allocation also reads the sequence's descriptor, because the cached one may be stale. Values must not be handed
  * out for a sequence that was dropped, restarted or altered on another node (`SequenceChanged`).
  */
-import { must } from '../../../src/base/assert.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { KvClient, LockOptions } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { must } from '../../../base/assert.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { KvClient, LockOptions } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { DatabaseKeys } from '../../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';

@@ -5,7 +5,7 @@
  *
  * Each sequence has one queue, whose length is bounded by the number of sessions and peers.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
 import { exhausted } from './sequence-numbers.ts';
 import type { SessionEnv } from '../session-env.ts';

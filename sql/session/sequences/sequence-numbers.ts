@@ -6,7 +6,7 @@
  * Code that predates reserves (sequence-reserves.ts) reads only the first two fields, and so continues after the
  * reserve.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

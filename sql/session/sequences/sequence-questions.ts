@@ -5,9 +5,9 @@
  * A leader may decline, and one of an older release is not asked. The asking node then runs its own
  * transaction, which also produces the right error if the sequence is exhausted or has changed.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';

@@ -12,11 +12,11 @@
  * - A reserve that stays idle is released. A node that shuts down first has all nodes release theirs, because they may
  *   have no majority afterwards.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { KvClient, KvRow } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KvClient, KvRow } from '../../../base/kv/kv-client.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';

@@ -9,19 +9,19 @@ import {
   firstResult,
   waitFor,
 } from '../../exec/evaluation-wait.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';
-import { isBroken } from '../../../src/base/sim-hooks/mutant.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SequenceHooks } from '../../functions/session-hooks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SequenceAllocator } from './sequence-allocator.ts';
 import { SequenceChanged } from './sequence-allocator.ts';
 import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
 
 /**

@@ -219,7 +219,7 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   fixed('quote_all_identifiers', 'off'),
   fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),
   fixed('transform_null_equals', 'off'),
-  // These match the values that src/base/env/node/net/tcp-sockets.ts uses for all connections.
+  // These match the values that base/env/node/net/tcp-sockets.ts uses for all connections.
   fixedTcpSetting('tcp_keepalives_idle', '60', 's'),
   fixedTcpSetting('tcp_keepalives_interval', '1', 's'),
   fixedTcpSetting('tcp_keepalives_count', '10'),

@@ -1,5 +1,5 @@
 /** The types of settings: the values that each accepts, and the canonical form in which they are stored and shown. */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { roundHalfEven } from '../../types/numeric/rounding.ts';

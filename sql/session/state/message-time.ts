@@ -3,8 +3,8 @@
  * a transaction. So is the literal `'now'`, whether it is parsed within the transaction or before it begins (as a bound
  * parameter or a literal of a cached plan).
  */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { SessionEnv } from '../session-env.ts';
 
 /** A reading of the time of day, in Unix milliseconds, and the cluster's clock at that reading. */

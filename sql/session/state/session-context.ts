@@ -5,9 +5,9 @@
  * members that it uses, with `SessionWith`. The parts that the interface lists declare their own needs, and do not
  * import this file.
  */
-import type { Cancellation } from '../../../src/base/cancellation.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
@@ -37,11 +37,11 @@ import type { SessionStatements } from './session-statements.ts';
 import type { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { IndexProgress } from '../activity/known-session.ts';
-import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { Meter } from '../../../base/kv/meter.ts';
 import type { Offloader } from '../../functions/eval-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
 import type { SessionSlots } from '../replication/session-slots.ts';

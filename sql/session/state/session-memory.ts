@@ -2,7 +2,7 @@
  * Counts what one session keeps between statements against the node's memory: prepared statements, portals, settings,
  * savepoints, temporary tables and notifications. Everything is released when the session ends.
  */
-import { heapHasRoomFor } from '../../../src/base/heap-gauge.ts';
+import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Borrower } from '../../exec/memory-reserve.ts';

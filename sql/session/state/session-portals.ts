@@ -3,8 +3,8 @@
  * WITH HOLD outlives it, once its rows have been materialized. Cursors are numbered in order of creation, so a
  * savepoint only has to record a number.
  */
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { NamedTable } from '../../functions/eval-context.ts';

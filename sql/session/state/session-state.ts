@@ -2,9 +2,9 @@
  * Builds the parts of a session, and implements `SessionContext` with them. Only the owner of a session has this class.
  * All other code has the interface, through which no field can be assigned.
  */
-import { Cancellation } from '../../../src/base/cancellation.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { ScratchFiles } from '../../../src/base/scratch.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
 import { TransactionBlock } from '../transaction/transaction-block.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
@@ -42,9 +42,9 @@ import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import type { PlanCaches } from '../run/temporary-plans.ts';
 import { temporaryPlans } from '../run/temporary-plans.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { TriggerRunner } from '../routines/trigger-runner.ts';
-import { isHeapExhausted } from '../../../src/base/heap-gauge.ts';
+import { isHeapExhausted } from '../../../base/heap-gauge.ts';
 import { heapExhausted } from '../../errors/out-of-memory.ts';
 import { SessionMemory, borrowerOf } from './session-memory.ts';
 import { SessionStatements } from './session-statements.ts';
@@ -52,7 +52,7 @@ import { SessionOffloader } from '../evaluation/session-offloader.ts';
 import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { IndexProgress } from '../activity/known-session.ts';
-import type { Meter } from '../../../src/base/kv/meter.ts';
+import type { Meter } from '../../../base/kv/meter.ts';
 import type {
   NestedSession,
   NewBlock,
@@ -61,7 +61,7 @@ import type {
 } from './session-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';

@@ -3,7 +3,7 @@ import type { PreparedStatement } from '../run/prepared-statement.ts';
 import type { SessionMemory } from './session-memory.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
 
 const PREPARED_MAX = 10000;

@@ -1,8 +1,8 @@
 /** The checks that all statements for backups and restores make, and the reading of their options. */
-import { parseBackupLocation } from '../../../src/base/kv/backup-location.ts';
-import type { Backups } from '../../../src/base/kv/backups.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { parseBackupLocation } from '../../../base/kv/backup-location.ts';
+import type { Backups } from '../../../base/kv/backups.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import { BACKUP_FUNCTION } from '../../catalog/roles/roles-descriptor.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';

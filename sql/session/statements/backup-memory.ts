@@ -1,6 +1,6 @@
 /** Counts what a statement holds of a backup against the node's memory, until the statement ends. */
-import type { ReserveMemory } from '../../../src/base/kv/backups.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { ReserveMemory } from '../../../base/kv/backups.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { SessionWith } from '../state/session-context.ts';

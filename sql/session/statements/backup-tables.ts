@@ -1,6 +1,6 @@
 /** SHOW BACKUP TABLES, which lists what RESTORE TABLE could take from a backup at one time. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartition, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { databaseWithOid, databasesOf } from '../../catalog/roles/databases.ts';

@@ -2,8 +2,8 @@
  * SHOW NODES, ALTER NODE and ALTER CLUSTER. A change is recorded immediately, outside the session's transaction. The
  * cluster then carries it out in the background.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
 import { clusterReplicaCountOf } from '../../objects/table/storage-parameters.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';

@@ -1,5 +1,5 @@
 /** SET CONSTRAINTS. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartition } from '../../catalog/partitions/inheritance-tree.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';

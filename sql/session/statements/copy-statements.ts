@@ -1,11 +1,11 @@
 /** COPY between a table or query and the client. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { SchemaMismatch } from '../../../src/base/kv/kv-errors.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { BinaryCopyWriter } from '../../exec/copy/copy-binary.ts';
 import { copyFrom } from '../../exec/copy/copy-from.ts';
 import type { CopyFormat } from '../../exec/copy/copy-options.ts';

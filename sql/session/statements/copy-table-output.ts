@@ -1,8 +1,8 @@
 /** The rows of `COPY table TO`: a scan of the table in key order, which returns the selected columns. */
-import { must } from '../../../src/base/assert.ts';
-import type { KvCursor } from '../../../src/base/kv/kv-client.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { wait, type Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvCursor } from '../../../base/kv/kv-client.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { Yielder, type Batch, type Operator } from '../../exec/operator.ts';
 import { nextParts } from '../../exec/tables/packed-parts.ts';

@@ -1,7 +1,7 @@
 /**
  * CREATE TABLE AS and SELECT INTO. They create a table with the columns of a query, and then fill it with an INSERT.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -3,7 +3,7 @@
  * fetch from a portal. A cursor sees the data as it was when it was declared, even if its own transaction changes the
  * data later.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CloseCursor, DeclareCursor, FetchCursor } from '../../parser/ast/ast-statement.ts';

@@ -2,8 +2,8 @@
  * The session's part of CREATE, ALTER and DROP DATABASE: checks where they may run, and waits for or terminates other
  * sessions that use the database.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import { SIGNAL_BACKEND } from '../../catalog/roles/roles-descriptor.ts';
@@ -18,7 +18,7 @@ import type { SessionContext, PrivilegeContext, SessionWith } from '../state/ses
 import type { RunMode, Job } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 import { insideTransactionBlock } from './block-checks.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import { deleteSlotsOf } from '../../replication/slots/slot-cleanup.ts';
 

@@ -1,7 +1,7 @@
 /**
  * Runs a transaction's deferred constraint checks and triggers, at COMMIT or when SET CONSTRAINTS makes them immediate.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { execPorts, lockOptions } from '../run/execution.ts';
 import type { SessionContext } from '../state/session-context.ts';

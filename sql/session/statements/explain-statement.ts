@@ -2,9 +2,9 @@
  * EXPLAIN builds its own instrumented plan. EXPLAIN ANALYZE also runs it, discarding the rows and keeping only the
  * measurements.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { Meter, Usage } from '../../../src/base/kv/meter.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { Meter, Usage } from '../../../base/kv/meter.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Explain } from '../../parser/ast/ast-statement.ts';
 import type { Analysis } from '../../plan/explain/explain-facts.ts';

@@ -2,8 +2,8 @@
  * Online CREATE INDEX, used for a large table outside a transaction block. The index is first committed to the catalog,
  * then backfilled, and finally published.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { newestById } from '../../catalog/store/txn-catalog.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -1,7 +1,7 @@
 /** VACUUM and ANALYZE. Without a list of tables, both cover the tables that the role may maintain. */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { tableSpan } from '../../../src/base/kv/keyspace.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned, readDescendants } from '../../catalog/partitions/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';

@@ -1,19 +1,19 @@
 /**
  * Statements about ranges and their leaders: SHOW RANGES, ALTER TABLE ... SPLIT AT and ALTER RANGE ... TRANSFER LEADER.
  */
-import { nodeId, rangeId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, formatKey, keyAfter } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { ROW_END, indexPrefix, tableIdOf, tableSpan } from '../../../src/base/kv/keyspace.ts';
-import type { RangeOverview } from '../../../src/base/kv/cluster-admin.ts';
-import type { LeaderPreferences } from '../../../src/base/kv/leader-preference.ts';
+import { nodeId, rangeId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, formatKey, keyAfter } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { ROW_END, indexPrefix, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { RangeOverview } from '../../../base/kv/cluster-admin.ts';
+import type { LeaderPreferences } from '../../../base/kv/leader-preference.ts';
 import {
   LEADER_PREFERENCES_KEY,
   decodePreferences,
   isAt,
-} from '../../../src/base/kv/leader-preference.ts';
+} from '../../../base/kv/leader-preference.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -2,8 +2,8 @@
  * CREATE and REFRESH MATERIALIZED VIEW. One transaction changes the catalog, and then runs the view's query with its
  * owner's privileges. Other transactions read the old rows until it commits.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { changeRows, fillRows } from '../../exec/tables/refresh-rows.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';

@@ -1,7 +1,7 @@
 /** The session's part of RESTORE: the checks of where and by whom it may run, its transactions and its result. */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -1,5 +1,5 @@
 /** Tells the client why a statement for backups takes long, while this node waits for a failing store. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionWith } from '../state/session-context.ts';

@@ -2,11 +2,11 @@
  * The part of COMMIT that checks what a block's schema changes need from the roles (role-dependencies.ts). The roles
  * descriptor joins the read set only here, so the checked version is the one at the commit timestamp.
  */
-import type { KvMark, LockOptions, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { KvError, ReadConflict } from '../../../src/base/kv/kv-errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { KvMark, LockOptions, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import { ROLES_KEY } from '../../catalog/store/txn-catalog.ts';
 import type { SessionContext } from '../state/session-context.ts';

@@ -4,7 +4,7 @@ import type { PlannedRunner } from '../run/planned-runner.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 
 export interface Runner {
   readonly ctx: SessionContext;

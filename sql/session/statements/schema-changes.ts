@@ -1,5 +1,5 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { rebuildGraphIfStale } from '../../ddl/dependency-graph.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
@@ -16,7 +16,7 @@ import { requireNoTransactionBlock } from './block-checks.ts';
 import { completeIndex } from './index-completion.ts';
 import { makeEditor } from './session-editor.ts';
 import { updateWriteRefusals } from '../../objects/publication/write-refusals.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 import { mayBeNewerThanSnapshot } from '../run/newer-snapshot.ts';
 

@@ -1,7 +1,7 @@
 /** SET, RESET, SHOW and DISCARD. */
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type {
   Discard,
   ResetVariable,

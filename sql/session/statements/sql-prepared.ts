@@ -2,7 +2,7 @@
  * PREPARE, EXECUTE and DEALLOCATE: the SQL form of prepared statements. They share one namespace with those of the wire
  * protocol.
  */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { FindType } from '../../catalog/catalog-names.ts';
 import { resolveTypeName } from '../../catalog/types/type-names.ts';
 import { withModifier, UNKNOWN } from '../../types/sql-type.ts';

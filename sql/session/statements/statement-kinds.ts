@@ -2,9 +2,9 @@
  * The table of statements: for each kind, how it runs, how it is described, and its traits. A kind of `Statement` that
  * has no entry does not compile. The single-row routes (point-runner.ts) do not pass through this table.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { truncate } from '../../objects/table/truncate.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';

@@ -1,5 +1,5 @@
 /** Runs and describes any statement, through its entry in the table of statements. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { noParameter } from '../../parser/parse.ts';
 import { PlannedRunner } from '../run/planned-runner.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
@@ -9,7 +9,7 @@ import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { statementKind } from './statement-kinds.ts';
 import type { Runner } from './runner.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { keepingTypes } from '../run/bound-parameters.ts';
 
 const NO_DESCRIPTION: PreparedDescription = { columns: undefined, parameterTypes: [] };

@@ -1,13 +1,8 @@
 /** SHOW CLUSTER STATUS and SHOW RANGES BY TABLE, with which `quorate status` and `quorate doctor` work over SQL. */
-import {
-  indexPrefix,
-  indexPrefixOf,
-  tableIdOf,
-  tablePrefix,
-} from '../../../src/base/kv/keyspace.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { indexPrefix, indexPrefixOf, tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { rolesIn } from '../../catalog/roles/databases.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';

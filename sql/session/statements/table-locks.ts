@@ -3,10 +3,10 @@
  * conflict in PostgreSQL also conflict here, and so do a few others. Plain reads never wait for a table lock: they see
  * the table as it was before.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -1,5 +1,5 @@
 /** Drops the temporary tables that were created with ON COMMIT DROP. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { dropObjects } from '../../objects/drop-statement.ts';
 import type { SessionContext } from '../state/session-context.ts';

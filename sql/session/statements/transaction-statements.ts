@@ -2,13 +2,13 @@
  * BEGIN, COMMIT, ROLLBACK and savepoints. All isolation levels are accepted, and each provides strict serializability.
  * Misuse that PostgreSQL only warns about is a warning here too.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvMark } from '../../../src/base/kv/kv-client.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvMark } from '../../../base/kv/kv-client.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type {
   Begin,
   Commit,
@@ -29,7 +29,7 @@ import { commitIfRolesAllow, writeRoleEdits } from './role-commit.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 

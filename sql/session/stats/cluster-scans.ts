@@ -1,11 +1,11 @@
 /** Adds up the scan counts of all nodes, for the `pg_stat_*` views and the console. */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { ScanCount } from '../../statistics/scan-counts.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import { QUESTIONS } from '../questions.ts';
-import { run } from '../../../src/base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';

@@ -1,5 +1,5 @@
 /** Collects the statement statistics of all nodes that respond in time, and adds them up. */
-import type { NodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import { QUESTIONS } from '../questions.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import { fromOlderRelease } from './older-statement-stats.ts';

@@ -2,7 +2,7 @@
  * Conflict statistics of one node, by role, normalized statement, table and cause. This is the node's share of
  * `pg_stat_conflicts`. The statistics are kept in memory. At the limit, the entry with the oldest event is evicted.
  */
-import { shortenStatement } from '../../../src/base/shorten-statement.ts';
+import { shortenStatement } from '../../../base/shorten-statement.ts';
 import type { ConflictCause } from '../conflicts/conflict-site.ts';
 
 const ENTRIES_MAX = 1000;

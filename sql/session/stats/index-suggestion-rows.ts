@@ -2,7 +2,7 @@
  * Builds the rows of `pg_stat_index_suggestions`. Each suggestion is checked against the current catalog, which also
  * supplies its names. It disappears once a suitable index exists, or its table or one of its columns is gone.
  */
-import { run } from '../../../src/base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartition } from '../../catalog/partitions/inheritance-tree.ts';
 import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';

@@ -1,5 +1,5 @@
 /** Counts the statements of routines separately, if `pg_stat_statements.track` is `all`. */
-import type { Steps } from '../../../src/base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { NestedRows, NestedStatement } from '../../routines/host.ts';
 import type { SessionWith } from '../state/session-context.ts';

@@ -1,8 +1,8 @@
 /** Finds the spans of a table, and their sizes for the size functions. */
-import type { KvClient } from '../../../src/base/kv/kv-client.ts';
-import { indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import type { Span } from '../../../src/base/span.ts';
-import { prefixSpan } from '../../../src/base/span.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { Span } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 
 /** Returns the span of the table's rows, followed by those of its secondary indexes. */

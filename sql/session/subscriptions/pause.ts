@@ -1,5 +1,5 @@
 /** A sleep that can be aborted, on the timers that sessions have. */
-import { untilAborted } from '../../../src/base/cancellation.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
 import type { SessionEnv, SessionTimer } from '../session-env.ts';
 
 /** Rejects with the signal's reason if it is aborted. */

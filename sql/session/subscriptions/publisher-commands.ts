@@ -1,6 +1,6 @@
 /** The commands that subscription statements send to a publisher. Every failure is thrown as a `SqlError`. */
-import type { PublisherConnection, PublisherRow } from '../../../src/base/publishers.ts';
-import { PublisherError } from '../../../src/base/publishers.ts';
+import type { PublisherConnection, PublisherRow } from '../../../base/publishers.ts';
+import { PublisherError } from '../../../base/publishers.ts';
 import { roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';

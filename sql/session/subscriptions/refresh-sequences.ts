@@ -2,9 +2,9 @@
  * ALTER SUBSCRIPTION ... REFRESH SEQUENCES. It has the effect of `setval`, so it is not transactional. It reads and
  * checks all values before it sets the first.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { SqlError, serializationFailure } from '../../errors/sql-error.ts';

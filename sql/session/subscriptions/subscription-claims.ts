@@ -2,11 +2,11 @@
  * The transactions with which the nodes claim and release subscriptions. Each depends on the claim that its caller has
  * seen, so a node that acts on outdated knowledge changes nothing.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { KvClient, LockOptions, SessionTxn } from '../../../src/base/kv/kv-client.ts';
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { KvClient, LockOptions, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';

@@ -7,10 +7,10 @@
  * written, and a partition between two other nodes moves nothing. A wrong decision costs a restart of the worker, and
  * never a duplicate row (SUB-1).
  */
-import { untilAborted } from '../../../src/base/cancellation.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { SubscriptionStatus } from '../../../src/base/subscription-status.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { SubscriptionStatus } from '../../../base/subscription-status.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES } from '../../catalog/roles/roles-descriptor.ts';

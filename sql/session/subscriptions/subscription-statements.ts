@@ -3,10 +3,10 @@
  * transaction while it waits for the publisher. It repeats its own transactions after a conflict, but never a command
  * on the publisher.
  */
-import { must } from '../../../src/base/assert.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, serializationFailure } from '../../errors/sql-error.ts';

@@ -1,7 +1,7 @@
 /** The rows that show the state of subscriptions. They combine the stored rows with the workers' reports. */
-import type { KvTxn } from '../../../src/base/kv/kv-client.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
 import { describedDatabase } from '../../catalog/roles/databases.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { subscriptionsIn, subscriptionsOf } from '../../catalog/roles/subscriptions.ts';

@@ -2,8 +2,8 @@
  * Detects two-way replication, in which every change would come back: the publisher has an enabled subscription to one
  * of a subscription's tables, through a slot of this database. The check is skipped if there are no slots.
  */
-import { runTransaction } from '../../../src/base/kv/run-transaction.ts';
-import { run } from '../../../src/base/steps.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import { run } from '../../../base/steps.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -7,26 +7,26 @@
  *
  * Transaction-level locks are listed in order of acquisition, so a savepoint only has to record the length of the list.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type {
   AdvisoryLockStrength,
   KvAdvisoryLock,
   LockGroup,
-} from '../../../src/base/kv/kv-advisory-lock.ts';
+} from '../../../base/kv/kv-advisory-lock.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../../exec/evaluation-wait.ts';
 import type { AdvisoryHooks, AdvisoryLock } from '../../functions/session-hooks.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
-import { LONG_NAMES } from '../../../src/base/kv/kv-advisory-lock.ts';
+import { LONG_NAMES } from '../../../base/kv/kv-advisory-lock.ts';
 import type { SessionOptions } from '../session-api.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import type { Effects } from '../state/effects.ts';
-import type { SessionTxn } from '../../../src/base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
 
 type Scope = 'session' | 'transaction';
 

@@ -4,11 +4,11 @@
  * open transaction can be imported. The importer then continues as a historical transaction at that timestamp: it is
  * read-only, and the privilege rules of AS OF SYSTEM TIME apply.
  */
-import type { NodeId } from '../../../src/base/ids.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { sessionsOfNode } from '../activity/peer-sessions.ts';

@@ -3,11 +3,11 @@
  * its row of `coord.locks` lasts until the transaction ends. The permission to write the lock's `fenced_by` tables ends
  * earlier if the call is rolled back.
  */
-import type { KvTxn, TableFence } from '../../../src/base/kv/kv-client.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../src/base/span.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 

@@ -5,14 +5,14 @@
  * Both commit and roll back together. The store's commit cannot fail, so it runs after the cluster transaction has
  * committed.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { PackedPart } from '../../../src/base/packed-rows.ts';
-import { unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { tableIdOf } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { unpacked } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type {
   SkipLockedOptions,
   SkipLockedResult,
@@ -31,13 +31,13 @@ import type {
   SetAside,
   TableFence,
   TxnStatement,
-} from '../../../src/base/kv/kv-client.ts';
-import type { TableUse } from '../../../src/base/kv/lock-queue.ts';
+} from '../../../base/kv/kv-client.ts';
+import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import { queryCanceled } from '../../errors/sql-error.ts';
-import type { ReadFilter } from '../../../src/base/kv/read-filter.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 
 type Fence = TableFence | undefined;
 type Value = Uint8Array | undefined;

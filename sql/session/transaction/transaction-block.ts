@@ -6,10 +6,10 @@
  * A failed block keeps its `KvTxn` if it has a savepoint to roll back to, whatever the error was. This is safe because
  * COMMIT still detects changes to the data that the block has read.
  */
-import type { Steps } from '../../../src/base/steps.ts';
-import { wait } from '../../../src/base/steps.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { SessionTxn, SetAside } from '../../../src/base/kv/kv-client.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { SessionTxn, SetAside } from '../../../base/kv/kv-client.ts';
 import type { OutcomeId } from '../../coord/outcomes/outcome-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

@@ -3,7 +3,7 @@
  * element type, and the length and lower bound of each dimension. The elements follow, each prefixed with its length
  * (-1 for NULL).
  */
-import type { ByteWriter } from '../../../src/base/bytes.ts';
+import type { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import {

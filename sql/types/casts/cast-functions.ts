@@ -14,7 +14,7 @@ import { categoryOf, displayName, factsOf, delimiterOf } from '../type-registry.
 import type { SqlType } from '../sql-type.ts';
 import { textDecoderFor, textEncoderFor } from '../text-format.ts';
 import { truncateName } from '../modules/strings.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { moduleCast } from '../modules/all-modules.ts';
 import type { ModuleCast } from '../modules/type-module.ts';
 import { isSameLayout, migrateValue } from '../user-types.ts';

@@ -51,7 +51,7 @@ import {
 } from '../datetime/temporal.ts';
 import { packTimetz, unpackTimetz } from '../datetime/time-tz.ts';
 import type { TimeZone } from '../zones/time-zone.ts';
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 
 type Convert<From, To> = (value: From, ctx: ReadContext) => To | null;
 type Conversion = readonly [key: string, make: (to: SqlType) => Convert<never, Datum>];

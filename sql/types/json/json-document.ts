@@ -4,7 +4,7 @@
  * nesting causes an SQL error and never a stack overflow.
  */
 import type { Datum } from '../datum.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { JsonProblem } from './json-errors.ts';

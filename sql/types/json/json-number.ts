@@ -3,7 +3,7 @@
  * of zeros at the end or after the point is stored as an exponent, so short input stays short. The numbers can be very
  * long, so this file uses only string operations.
  */
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { MAX_INTEGER_DIGITS, MAX_SCALE } from '../numeric/decimal.ts';
 

@@ -3,7 +3,7 @@
  * (predicates) from expressions: the operands of a comparison must be expressions, and those of `&&` must be
  * conditions.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError, invalidTextRepresentation, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Regex } from '../../regex/regex.ts';

@@ -19,7 +19,7 @@
  *
  * Each value has exactly one encoding, except for trailing zeros after a decimal point (1.50).
  */
-import { ByteDecodeError, utf8Text, asBuffer } from '../../../src/base/bytes.ts';
+import { ByteDecodeError, utf8Text, asBuffer } from '../../../base/bytes.ts';
 import type { Datum } from '../datum.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';

@@ -3,10 +3,10 @@
  * followed by their end offsets. Each function that writes a value returns the value's depth. Existing `jsonb` values
  * are copied as raw bytes.
  */
-import { ByteWriter } from '../../../src/base/bytes.ts';
-import { mergeSort } from '../../../src/base/collections/merge-sort.ts';
-import type { Work } from '../../../src/base/work.ts';
-import { inParts } from '../../../src/base/work.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import type { Work } from '../../../base/work.ts';
+import { inParts } from '../../../base/work.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { compareText } from '../text/characters.ts';

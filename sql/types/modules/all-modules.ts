@@ -1,5 +1,5 @@
 /** The list of all scalar types, each defined by a type module (see type-module.ts). */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { SqlType } from '../sql-type.ts';
 import { NETWORK_TYPES } from './inet.ts';
 import { MAC_ADDRESS_TYPES } from './mac-address.ts';

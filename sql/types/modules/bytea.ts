@@ -1,5 +1,5 @@
 /** The `bytea` type, with its two text formats. */
-import { asBuffer } from '../../../src/base/bytes.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { BYTEA } from '../sql-type.ts';

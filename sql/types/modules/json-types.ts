@@ -1,5 +1,5 @@
 /** The types `json`, `jsonb` and `jsonpath`. All three are sent as text, the last two after a version byte. */
-import type { ByteWriter } from '../../../src/base/bytes.ts';
+import type { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { BinaryInput } from '../binary-input.ts';
 import { parseJson } from '../json/json-document.ts';

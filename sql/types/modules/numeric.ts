@@ -1,5 +1,5 @@
 /** The `numeric` type. Its arithmetic and its text format are in decimal.ts. */
-import type { ByteWriter } from '../../../src/base/bytes.ts';
+import type { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { BinaryInput } from '../binary-input.ts';
 import {

@@ -2,7 +2,7 @@
  * Type modules and binary wire formats for `tsvector` and `tsquery`. The values themselves are implemented in
  * sql/types/search.
  */
-import type { ByteWriter } from '../../../src/base/bytes.ts';
+import type { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { BinaryInput } from '../binary-input.ts';
 import type { Query } from '../search/tsquery.ts';

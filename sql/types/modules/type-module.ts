@@ -5,7 +5,7 @@
  *
  * type-registry.ts imports the modules, so a module cannot use it. Casts therefore name their types by `typname`.
  */
-import type { ByteWriter } from '../../../src/base/bytes.ts';
+import type { ByteWriter } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { BinaryInput } from '../binary-input.ts';
 import type { Datum, Interval, Value } from '../datum.ts';

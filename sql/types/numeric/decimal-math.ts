@@ -33,7 +33,7 @@ import {
   numericOverflow,
 } from './decimal.ts';
 import type { Decimal } from './decimal.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { spend } from '../../../base/work-budget.ts';
 
 const GUARD_DIGITS = 12;
 /**

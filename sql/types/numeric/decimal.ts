@@ -5,8 +5,8 @@
  *
  * A value can have 131,072 digits before the point and 16,383 after it. Exceeding a limit throws 22003.
  */
-import { assert } from '../../../src/base/assert.ts';
-import { spend } from '../../../src/base/work-budget.ts';
+import { assert } from '../../../base/assert.ts';
+import { spend } from '../../../base/work-budget.ts';
 import { SqlError, divisionByZero, invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { trimSpace } from '../text/characters.ts';
 

@@ -2,7 +2,7 @@
  * The binary wire format of ranges: a flags byte, then each finite bound with its length. A multirange has a count,
  * then each range with its length.
  */
-import type { ByteWriter } from '../../../src/base/bytes.ts';
+import type { ByteWriter } from '../../../base/bytes.ts';
 import { BinaryInput } from '../binary-input.ts';
 import type { Datum } from '../datum.ts';
 import { UTF8 } from '../text/encoding.ts';

@@ -2,7 +2,7 @@
  * Set operations on ranges and multiranges. Each operand is a sorted list of spans (see range.ts), so the operations
  * take linear time at most. Leading spans that cannot matter are skipped by a binary search.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Bound, BoundOrder, Span } from './range.ts';
 
 type Spans = readonly Span[];

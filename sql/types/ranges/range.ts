@@ -5,7 +5,7 @@
  * A range datum is a record whose fields sort in range order (see `representation` in sql-type.ts). A multirange datum is an
  * array of such records.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError, outOfRange } from '../../errors/sql-error.ts';
 import { listArray } from '../arrays/array.ts';
 import { comparatorFor } from '../compare.ts';

@@ -4,7 +4,7 @@
  * The static type of a datum decides how it is read, so such a column has a *mixed record type*: a `record` without
  * fields that lists the possible row types in `variants`. Its datum is a pair of the variant's index and the row.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { listArray } from '../arrays/array.ts';
 import type { ArrayValue, Datum } from '../datum.ts';
 import type { SqlType } from '../sql-type.ts';

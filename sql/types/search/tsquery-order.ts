@@ -1,5 +1,5 @@
 /** PostgreSQL's sort order for `tsquery` values, which also orders the operands of rewritten queries. */
-import { ByteWriter } from '../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import type { Query } from './tsquery.ts';
 import { formatQuery, nodeCount, operandsIn } from './tsquery.ts';
 

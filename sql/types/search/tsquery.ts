@@ -2,7 +2,7 @@
  * The syntax tree of a `tsquery`, and its canonical PostgreSQL text. The datum is that text. The empty query has no
  * tree.
  */
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { quotedWord } from './word-reader.ts';
 

@@ -3,7 +3,7 @@
  * word's length and its number of places (two bytes each), the word in UTF-8, and the sorted places. A place is two
  * bytes: a weight in the top two bits (0 for D to 3 for A) and a position in the rest.
  */
-import { ByteWriter, utf8Text } from '../../../src/base/bytes.ts';
+import { ByteWriter, utf8Text } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../datum.ts';
 import { WORD_BYTES_MAX, WordReader, isSpace, quotedWord } from './word-reader.ts';

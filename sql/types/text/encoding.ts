@@ -3,7 +3,7 @@
  * incoming text is validated here. An invalid byte sequence or a NUL character fails with 22021. A character that the
  * target encoding lacks fails with 22P05.
  */
-import { utf8Text } from '../../../src/base/bytes.ts';
+import { utf8Text } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 

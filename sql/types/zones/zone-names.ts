@@ -2,7 +2,7 @@
  * Resolves time zone names: IANA names, POSIX specifications (posix-zone.ts) and abbreviations. The offsets of IANA
  * zones come from Intl. Intl is slow, so its results are kept in bounded caches.
  */
-import { lazy } from '../../../src/base/lazy.ts';
+import { lazy } from '../../../base/lazy.ts';
 import ABBREVIATIONS from './data/zone-abbreviations.json' with { type: 'json' };
 import ZONE_NAMES from './data/zone-names.json' with { type: 'json' };
 import { parsePosixZone } from './posix-zone.ts';

@@ -1,5 +1,5 @@
 /** Diagnoses nodes that are down, and ranges that have lost their majority or would lose it with one more failure. */
-import { isOwnMachine } from '../../base/ip-address.ts';
+import { isOwnMachine } from '../../../base/ip-address.ts';
 import type { Finding } from './findings.ts';
 import { aboutNode } from './findings.ts';
 import type { NodeStatus, QueriedNode } from './status.ts';

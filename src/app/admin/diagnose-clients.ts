@@ -1,6 +1,6 @@
 /** Diagnoses what the SQL clients of the whole cluster have recently experienced: errors and slow responses. */
-import { BUCKET_BOUNDS_MS, quantileMs, totalOf } from '../../base/duration-histogram.ts';
-import { ERROR_CLASS_NAMES, describeErrorClass } from '../../base/error-classes.ts';
+import { BUCKET_BOUNDS_MS, quantileMs, totalOf } from '../../../base/duration-histogram.ts';
+import { ERROR_CLASS_NAMES, describeErrorClass } from '../../../base/error-classes.ts';
 import type { Finding } from './findings.ts';
 import { ERROR_CONDITIONS, THRESHOLDS, errorConditionOf, formatDuration } from './findings.ts';
 import type { NodeStatus, RecentStatus } from './status.ts';

@@ -2,7 +2,7 @@
  * Diagnoses what went wrong in the last 15 minutes, even if it is over: stalls, elections and outages. One stall or one
  * failover is a notice, because the cluster is built to survive it. Repeated ones and failed requests are warnings.
  */
-import { totalOf } from '../../base/duration-histogram.ts';
+import { totalOf } from '../../../base/duration-histogram.ts';
 import type { Finding, Severity } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
 import type { Incidents, NodeStatus } from './status.ts';

@@ -1,6 +1,6 @@
 /** Diagnoses the disk, memory, CPU and connections of each node. */
 import { takesReplicas } from '../../../cluster/placement/disk-space.ts';
-import { medianOf } from '../../base/median.ts';
+import { medianOf } from '../../../base/median.ts';
 import type { Finding } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
 import type { NodeStatus } from './status.ts';

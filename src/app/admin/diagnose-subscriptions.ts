@@ -1,5 +1,5 @@
 /** Finds the subscriptions that need an operator, from the status reports of a cluster's nodes. */
-import type { SubscriptionStatus } from '../../base/subscription-status.ts';
+import type { SubscriptionStatus } from '../../../base/subscription-status.ts';
 import type { Finding } from './findings.ts';
 import { THRESHOLDS, formatDuration } from './findings.ts';
 import type { NodeStatus } from './status.ts';

@@ -2,7 +2,7 @@
  * Diagnoses operational problems from the status reports of a cluster's nodes. Each finding states the measured value
  * and a remedy. The functions here are pure.
  */
-import { totalOf } from '../../base/duration-histogram.ts';
+import { totalOf } from '../../../base/duration-histogram.ts';
 import { availabilityFindings } from './diagnose-availability.ts';
 import { backupFindings } from './diagnose-backups.ts';
 import { clientFindings } from './diagnose-clients.ts';

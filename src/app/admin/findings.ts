@@ -2,7 +2,7 @@
  * The conditions that need an operator's attention, with their thresholds. The console, `quorate doctor` and `quorate
  * status` report them, and docs/deploy/alerts.yml is generated from the same values.
  */
-import type { ErrorClass } from '../../base/error-classes.ts';
+import type { ErrorClass } from '../../../base/error-classes.ts';
 
 /** Scripts may depend on these ids, so do not rename them. */
 export const CONDITIONS = [

@@ -3,7 +3,7 @@
  * which takes 0.2 s of CPU time to load and would slow down nodes that are starting on the same machine.
  */
 import http from 'node:http';
-import { withoutNodeAdvice } from '../../base/env/node/net/node-advice.ts';
+import { withoutNodeAdvice } from '../../../base/env/node/net/node-advice.ts';
 import { CONSOLE_PORT_TEXT, NO_RESPONSE } from './status.ts';
 import type { NodeStatus } from './status.ts';
 

@@ -1,6 +1,6 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
-import type { ErrorCounts } from '../../base/error-classes.ts';
-import type { SubscriptionStatus } from '../../base/subscription-status.ts';
+import type { ErrorCounts } from '../../../base/error-classes.ts';
+import type { SubscriptionStatus } from '../../../base/subscription-status.ts';
 
 export interface RangeStatus {
   readonly rangeId: number;

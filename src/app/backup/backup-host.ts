@@ -2,12 +2,12 @@
 import { setMaxListeners } from 'node:events';
 import type { Archive, BackupSizes } from '../../../storage/backup/archive.ts';
 import { BACKUP_SIZES } from '../../../storage/backup/archive.ts';
-import type { Clock, Logger, Random, Scheduler } from '../../base/env/env.ts';
-import type { BackupPorts } from '../../base/env/object-store.ts';
-import { BackupError } from '../../base/kv/backups.ts';
-import type { KvClient } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
-import type { ScratchFiles } from '../../base/scratch.ts';
+import type { Clock, Logger, Random, Scheduler } from '../../../base/env/env.ts';
+import type { BackupPorts } from '../../../base/env/object-store.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { JobMemory } from './job-memory.ts';
 
 export interface BackupEnv {

@@ -10,7 +10,7 @@ import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
 import { Snapshot } from '../../../storage/backup/snapshot.ts';
 import { warnOfPlaintext } from '../../../storage/backup/stored-settings.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
-import { isSameLocation, parseBackupLocation } from '../../base/kv/backup-location.ts';
+import { isSameLocation, parseBackupLocation } from '../../../base/kv/backup-location.ts';
 import type {
   BackupJobStatus,
   BackupListing,
@@ -22,12 +22,12 @@ import type {
   ReserveMemory,
   VerifyOptions,
   VerifyResult,
-} from '../../base/kv/backups.ts';
-import { BackupError, CLOCK_AHEAD_MAX_MS } from '../../base/kv/backups.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { addMs, maxTimestamp } from '../../base/timestamp.ts';
-import { SINCE } from '../../base/version.ts';
+} from '../../../base/kv/backups.ts';
+import { BackupError, CLOCK_AHEAD_MAX_MS } from '../../../base/kv/backups.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { addMs, maxTimestamp } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import type { BackupHost } from './backup-host.ts';
 import { archiveAt, cancellable } from './backup-host.ts';
 import { droppedIndexOf } from './full-scan.ts';

@@ -4,8 +4,8 @@ import type { ChainTarget } from '../../../storage/backup/file-writer.ts';
 import type { Header } from '../../../storage/backup/manifest.ts';
 import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { SegmentWriter } from '../../../storage/backup/writers.ts';
-import type { FeedBatch, FeedChange, KvFeed } from '../../base/kv/kv-feed.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
+import type { FeedBatch, FeedChange, KvFeed } from '../../../base/kv/kv-feed.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { BackupHost, Wakeup } from './backup-host.ts';
 import { BACKED_UP_SPANS } from './full-scan.ts';
 

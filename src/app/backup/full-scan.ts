@@ -4,15 +4,15 @@
  * exist. It leaves out schema fences and dropped indexes.
  */
 import { GARBAGE_SPAN } from '../../../sql/catalog/store/catalog-keys.ts';
-import { must } from '../../base/assert.ts';
-import { CATALOG_SPAN, TABLES_SPAN, indexPrefixOf, isFenceKey } from '../../base/kv/keyspace.ts';
-import type { KvCursor, SessionTxn } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
-import type { PackedPart } from '../../base/packed-rows.ts';
-import { allOf, packRows } from '../../base/packed-rows.ts';
-import type { Key, Span } from '../../base/span.ts';
-import { KEY_MIN, keyAfter, prefixEnd, spanContains } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { CATALOG_SPAN, TABLES_SPAN, indexPrefixOf, isFenceKey } from '../../../base/kv/keyspace.ts';
+import type { KvCursor, SessionTxn } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
+import { allOf, packRows } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MIN, keyAfter, prefixEnd, spanContains } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
 import { sleep } from './backup-host.ts';
 

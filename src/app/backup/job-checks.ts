@@ -11,10 +11,10 @@ import type {
   ScrubPosition,
 } from '../../../storage/backup/point-check.ts';
 import { checkPoint } from '../../../storage/backup/point-check.ts';
-import { must } from '../../base/assert.ts';
-import { BackupError } from '../../base/kv/backups.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import type { BackupEnv, BackupHost } from './backup-host.ts';
 import { archiveAt, messageOf } from './backup-host.ts';
 import type { Job, JobChain, JobRows } from './job-rows.ts';

@@ -4,8 +4,8 @@
  * other jobs can keep a job from getting memory.
  */
 import type { Archive } from '../../../storage/backup/archive.ts';
-import { BackupError } from '../../base/kv/backups.ts';
-import { Slots } from '../../base/slots.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
+import { Slots } from '../../../base/slots.ts';
 
 /** A job cannot get more memory while the other jobs hold this fraction of the budget. */
 const OTHERS_FRACTION = 1 / 2;

@@ -3,9 +3,9 @@
  * store. The rows are those that the scheduler has read last. The monitor asks the nodes for their progress only while
  * a job or a restore is active. The node samples its own status regularly, which also starts the checks of idle jobs.
  */
-import type { BackupJobStatus } from '../../base/kv/backups.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TICKS_PER_MS, TS_ZERO } from '../../base/timestamp.ts';
+import type { BackupJobStatus } from '../../../base/kv/backups.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TICKS_PER_MS, TS_ZERO } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
 import { sleep } from './backup-host.ts';
 import type { JobChecks } from './job-checks.ts';

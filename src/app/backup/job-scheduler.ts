@@ -5,12 +5,12 @@
  */
 import { randomName } from '../../../storage/backup/archive.ts';
 import { jobMarkerName } from '../../../storage/backup/names.ts';
-import type { Timer } from '../../base/env/env.ts';
-import type { NodeId } from '../../base/ids.ts';
-import { BackupError } from '../../base/kv/backups.ts';
-import { reached } from '../../base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO, maxTimestamp, addMs } from '../../base/timestamp.ts';
+import type { Timer } from '../../../base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp, addMs } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
 import { Wakeup, archiveAt, messageOf, protectionOwner, sleep } from './backup-host.ts';
 import { runContinuous } from './continuous-job.ts';

@@ -7,8 +7,8 @@ import type { Chain } from '../../../storage/backup/chains.ts';
 import { listChains } from '../../../storage/backup/chains.ts';
 import { sourceOfChain } from '../../../storage/backup/names.ts';
 import { storedKeepMs, storedKey } from '../../../storage/backup/stored-settings.ts';
-import type { BackupRequest } from '../../base/kv/backups.ts';
-import { BackupError } from '../../base/kv/backups.ts';
+import type { BackupRequest } from '../../../base/kv/backups.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
 import type { Job, JobSettings } from './job-rows.ts';
 import { chainKeysOf, lastKeepOf } from './job-rows.ts';
 

@@ -1,5 +1,5 @@
 /** Combines the job rows with the live progress that the nodes report. */
-import type { BackupJobStatus } from '../../base/kv/backups.ts';
+import type { BackupJobStatus } from '../../../base/kv/backups.ts';
 import type { Job } from './job-rows.ts';
 import { currentDamage, restorablePoint } from './job-rows.ts';
 import type { Activity } from './questions.ts';

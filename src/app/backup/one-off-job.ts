@@ -3,9 +3,9 @@
  * such as a range without a leader, is retried a few times.
  */
 import { ManifestTaken } from '../../../storage/backup/file-writer.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { maxTimestamp } from '../../base/timestamp.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp } from '../../../base/timestamp.ts';
 import { protectionOwner, sleep } from './backup-host.ts';
 import { FeedSegments } from './feed-segments.ts';
 import type { Job } from './job-rows.ts';

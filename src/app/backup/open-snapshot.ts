@@ -1,9 +1,9 @@
 /** The `BackupSnapshot` that RESTORE reads. It counts the bytes that have been read, for SHOW BACKUP JOBS. */
 import type { Snapshot } from '../../../storage/backup/snapshot.ts';
-import type { NodeId } from '../../base/ids.ts';
-import type { BackupCursor, BackupSnapshot } from '../../base/kv/backups.ts';
-import type { Span } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { BackupCursor, BackupSnapshot } from '../../../base/kv/backups.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { cancellable } from './backup-host.ts';
 import type { JobScheduler } from './job-scheduler.ts';
 import type { Activity } from './questions.ts';

@@ -1,7 +1,7 @@
 /** The questions that the backup services of the nodes ask each other. */
-import type { BackupJobStatus } from '../../base/kv/backups.ts';
-import type { PeerQuestion } from '../../base/kv/peer-question.ts';
-import { SINCE } from '../../base/version.ts';
+import type { BackupJobStatus } from '../../../base/kv/backups.ts';
+import type { PeerQuestion } from '../../../base/kv/peer-question.ts';
+import { SINCE } from '../../../base/version.ts';
 
 /** What only the node knows: the progress of a job or restore that it runs, or why it cannot run a job. */
 export interface Activity extends Pick<

@@ -16,7 +16,7 @@
  * `invoke`, and for an empty list or register. Values written to a key must be unique, and a key is always a list or
  * always a register.
  */
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 
 export type Scalar = string | number;
 export type Operation =

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { serialize } from 'pg-protocol';
 import type { BackendMessage } from 'pg-protocol/dist/messages.js';
-import { QuorateError } from '../../base/errors.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { ScramClient } from './scram-client.ts';
 
 type LoginErrorCode = 'timeout' | 'closed' | 'protocol' | 'no_tls' | 'no_password' | 'method';

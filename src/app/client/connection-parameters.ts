@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import tls from 'node:tls';
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import type { ConnectionString, Keyword } from './connection-string.ts';
 import { VARIABLES } from './connection-string.ts';
 import type { ConnectOptions, TlsOptions } from './login.ts';

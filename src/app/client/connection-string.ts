@@ -2,7 +2,7 @@
  * Parses connection strings in libpq's two formats: `postgres://USER:PASSWORD@HOST:PORT,HOST:PORT/DATABASE?sslmode=…`
  * and `host=HOST port=PORT`. Errors never quote the string, because any part of a malformed one may be a password.
  */
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 
 /** The supported keywords, each with the environment variable that supplies its default. */
 export const VARIABLES = {

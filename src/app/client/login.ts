@@ -6,10 +6,10 @@ import net from 'node:net';
 import { serialize } from 'pg-protocol';
 import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js';
 import { Parser } from 'pg-protocol/dist/parser.js';
-import type { ClientTls } from '../../base/env/dialer.ts';
-import { startTls } from '../../base/env/node/net/tcp-dialer.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
-import { passwordForms } from '../../base/saslprep.ts';
+import type { ClientTls } from '../../../base/env/dialer.ts';
+import { startTls } from '../../../base/env/node/net/tcp-dialer.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import { passwordForms } from '../../../base/saslprep.ts';
 import { Authenticator, LoginError } from './authenticator.ts';
 
 export interface ConnectOptions {

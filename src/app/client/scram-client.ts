@@ -4,7 +4,7 @@
  */
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
-import { saslprep } from '../../base/saslprep.ts';
+import { saslprep } from '../../../base/saslprep.ts';
 
 const NONCE_BYTES = 18;
 const KEY_BYTES = 32;

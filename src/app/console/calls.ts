@@ -2,7 +2,7 @@
  * Validates console HTTP requests and converts them to calls. A call and its caller are plain values, so that the
  * processes of a demo can forward them to each other. All request input is validated here.
  */
-import type { HttpAnswer, HttpEncryption } from '../../base/env/http.ts';
+import type { HttpAnswer, HttpEncryption } from '../../../base/env/http.ts';
 import type { Fault, PostRoutes, ReplayRequest, SessionRequest } from './api.ts';
 import { DETAILED_RANGES_MAX } from './bounds.ts';
 import type { RangeSelection } from './cluster-snapshot.ts';

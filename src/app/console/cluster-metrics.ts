@@ -2,7 +2,7 @@
  * Combines the metrics of all nodes, under their Prometheus names, and derives warnings for the operator. All functions
  * here are pure.
  */
-import { quantileMs, totalOf } from '../../base/duration-histogram.ts';
+import { quantileMs, totalOf } from '../../../base/duration-histogram.ts';
 import { syncMsOf } from '../admin/diagnose-resources.ts';
 import { diagnose, replicationLagMs } from '../admin/diagnose.ts';
 import type { Finding } from '../admin/findings.ts';

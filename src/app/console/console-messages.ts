@@ -1,6 +1,6 @@
 /** Declares the calls with which a node's console collects the state of all nodes. */
 import { call } from '../../../cluster/transport/peer-message.ts';
-import type { FeedStatus } from '../../base/kv/feed-status.ts';
+import type { FeedStatus } from '../../../base/kv/feed-status.ts';
 import type { RecentError } from '../pgwire/client-statistics.ts';
 import type { HistoryPoints, HistoryQuery } from '../history/metrics-history.ts';
 import type { Reading } from './cluster-metrics.ts';

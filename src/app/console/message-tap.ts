@@ -3,8 +3,8 @@
  * few seconds after each request. It needs no timer: the first message after the deadline removes it. It keeps only a
  * sample of each kind of message to each peer, so that a busy range costs no more than an idle one.
  */
-import type { NodeId, RangeId } from '../../base/ids.ts';
-import type { Clock } from '../../base/env/env.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import type { Clock } from '../../../base/env/env.ts';
 import { decodeMessage } from '../../../cluster/raft/codec.ts';
 import type { Message } from '../../../cluster/raft/messages.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';

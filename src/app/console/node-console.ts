@@ -2,11 +2,11 @@
  * The console backend of one node. It reports the node's own state, builds cluster snapshots by querying its peers over
  * the existing connections, and manages the SQL prompt's sessions. It does no work until a client uses the console.
  */
-import { LongWork } from '../../base/long-work.ts';
-import { run } from '../../base/steps.ts';
+import { LongWork } from '../../../base/long-work.ts';
+import { run } from '../../../base/steps.ts';
 import { admissionTest } from '../pgwire/login/other-databases.ts';
-import { nodeId } from '../../base/ids.ts';
-import type { HttpAnswer } from '../../base/env/http.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { HttpAnswer } from '../../../base/env/http.ts';
 import type { HistoryPoints, HistoryQuery } from '../history/metrics-history.ts';
 import type { MetricsRecorder } from '../history/metrics-recorder.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
@@ -28,7 +28,7 @@ import { RangeNames } from './range-names.ts';
 import type { MakeReplay } from './replay-cache.ts';
 import { ReplayCache } from './replay-cache.ts';
 import { CONSOLE_MESSAGES } from './console-messages.ts';
-import type { NodeId } from '../../base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 
 export interface ConsolePorts extends Pick<PromptPorts, 'verifyPassword'> {
   readonly node: QuorateNode;

@@ -2,10 +2,10 @@
  * Builds one node's report for the cluster snapshot, in a single synchronous read of its memory. Observing has no
  * effect on the cluster: it sends no message, sets no timer and wakes no quiescent range.
  */
-import type { AttemptId, TxnId } from '../../base/ids.ts';
-import { attemptCounter, attemptTime, rangeId, txnNode } from '../../base/ids.ts';
-import { tableIdOf } from '../../base/kv/keyspace.ts';
-import type { Span } from '../../base/span.ts';
+import type { AttemptId, TxnId } from '../../../base/ids.ts';
+import { attemptCounter, attemptTime, rangeId, txnNode } from '../../../base/ids.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import type { Span } from '../../../base/span.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { Command } from '../../../cluster/replica/command.ts';
 import { commandKind, decodeCommand } from '../../../cluster/replica/command.ts';

@@ -3,8 +3,8 @@
  * each response for a time that grows with the number of ranges. The console's cost is therefore bounded, regardless of
  * how many viewers there are and how often they poll.
  */
-import type { Clock } from '../../base/env/env.ts';
-import type { HttpAnswer } from '../../base/env/http.ts';
+import type { Clock } from '../../../base/env/env.ts';
+import type { HttpAnswer } from '../../../base/env/http.ts';
 import { json } from './calls.ts';
 import type { Reading } from './cluster-metrics.ts';
 import { clusterMetricsOf } from './cluster-metrics.ts';

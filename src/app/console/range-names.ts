@@ -3,9 +3,9 @@
  * background while snapshots are taken. It is normally read at the closed timestamp, which sends no message and wakes
  * no quiescent range. A new range is named from the newest catalog, because its table may be new too.
  */
-import type { Env } from '../../base/env/env.ts';
-import type { KvClient } from '../../base/kv/kv-client.ts';
-import type { Span } from '../../base/span.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { Span } from '../../../base/span.ts';
 import { RangeContents } from '../../../sql/session/activity/range-contents.ts';
 import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
 import type { TableDirectory } from '../../../sql/session/activity/table-directory.ts';

@@ -2,8 +2,8 @@
  * Produces and caches simulator replays for the console. A simulation never runs in a serving process: a separate
  * process computes each one, one at a time. There is no queue, and a client that gets `running` repeats its request.
  */
-import type { Scheduler } from '../../base/env/env.ts';
-import type { HttpAnswer } from '../../base/env/http.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
+import type { HttpAnswer } from '../../../base/env/http.ts';
 import type { ReplayAnswer, ReplayRequest } from './api.ts';
 import { Refusal, json } from './calls.ts';
 

@@ -3,7 +3,7 @@
  * cross-site request forgery, every request with side effects is a JSON POST, which no form or link on another site can
  * send.
  */
-import type { HttpAnswer, HttpRequest } from '../../base/env/http.ts';
+import type { HttpAnswer, HttpRequest } from '../../../base/env/http.ts';
 import type { PostRoutes } from './api.ts';
 import type { CallHandler, Call, Caller } from './calls.ts';
 import { POSTS, Refusal, fieldsOf, parseRangeSelection, parseWindow, orRefusal } from './calls.ts';

@@ -19,7 +19,7 @@ import type {
   TxnResponse,
 } from '../../../sql/coord/keys/key-requests.ts';
 import type { ResponseMemory } from '../../../sql/coord/keys/response-memory.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 export interface EtcdCall {
   /** The role that logged in. The call has no privileges once that role is dropped. */

@@ -5,8 +5,8 @@
  * The wall clock may jump, so samples are ordered by the boot clock and queried by age. On disk they have a time that
  * continues from one process to the next. The wall clock only estimates how long the node was down in between.
  */
-import type { Disk } from '../../base/env/disk.ts';
-import type { Env } from '../../base/env/env.ts';
+import type { Disk } from '../../../base/env/disk.ts';
+import type { Env } from '../../../base/env/env.ts';
 import { RingFile } from './ring-file.ts';
 import type { Measurements, Sample } from './sample.ts';
 import { addTo, merged, noMeasurements } from './sample.ts';

@@ -2,8 +2,8 @@
  * Samples a node's status into its metrics history. Only a node process has a recorder, so simulations and the test
  * library do none of this work. The node never waits for the recorder, and no failure here stops the node.
  */
-import type { Disk } from '../../base/env/disk.ts';
-import type { Env, Timer } from '../../base/env/env.ts';
+import type { Disk } from '../../../base/env/disk.ts';
+import type { Env, Timer } from '../../../base/env/env.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import type { HistoryPoints, HistoryQuery } from './metrics-history.ts';
 import { GAP_MS, MetricsHistory, SAMPLE_MS } from './metrics-history.ts';

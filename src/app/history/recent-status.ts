@@ -1,7 +1,7 @@
 /** Summarizes a node's metrics history for its status, so that one request is enough for a diagnosis. */
-import { totalOf } from '../../base/duration-histogram.ts';
-import { ERROR_CLASS_NAMES } from '../../base/error-classes.ts';
-import { medianOf } from '../../base/median.ts';
+import { totalOf } from '../../../base/duration-histogram.ts';
+import { ERROR_CLASS_NAMES } from '../../../base/error-classes.ts';
+import { medianOf } from '../../../base/median.ts';
 import { THRESHOLDS } from '../admin/findings.ts';
 import type { Incidents, RecentStatus } from '../admin/status.ts';
 import type { Sample } from './sample.ts';

@@ -2,9 +2,9 @@
  * A sample of a node's metrics: what happened during an interval. Samples can be merged into longer ones. Their keys
  * are stored on disk and sent to peers, so add keys instead of changing their meaning.
  */
-import { BUCKET_BOUNDS_MS, quantileMs } from '../../base/duration-histogram.ts';
-import type { ErrorClass } from '../../base/error-classes.ts';
-import { ERROR_CLASS_NAMES } from '../../base/error-classes.ts';
+import { BUCKET_BOUNDS_MS, quantileMs } from '../../../base/duration-histogram.ts';
+import type { ErrorClass } from '../../../base/error-classes.ts';
+import { ERROR_CLASS_NAMES } from '../../../base/error-classes.ts';
 import type { NodeStatus } from '../admin/status.ts';
 
 /** The counters of `/status` whose increase is recorded. */

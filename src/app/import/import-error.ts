@@ -2,7 +2,7 @@
  * The error for a file that cannot be imported. Its message tells the user where the problem is, which value caused it,
  * and how to fix it.
  */
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import { printable, quoteForMessage } from './printable.ts';
 
 export interface FileLocation {

@@ -2,7 +2,7 @@
  * A node's configuration. It is set at the first start and saved as `node.json` in the data directory for later starts.
  * Ports and hosts may change between starts.
  */
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import type { MemoryShares } from './memory-shares.ts';
@@ -122,7 +122,7 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly quietAfterMs: number;
   /** Absolute path of the certificate directory. If undefined, traffic between nodes is not encrypted. */
   readonly certs?: string | undefined;
-  /** The node's locality labels (see `src/base/kv/locality.ts`), if the operator has set any. */
+  /** The node's locality labels (see `base/kv/locality.ts`), if the operator has set any. */
   readonly locality?: string | undefined;
   /** How far a node's wall clock may be ahead of the other nodes' clocks and still be trusted (CLOCK-4). */
   readonly maxClockAheadMs: number;

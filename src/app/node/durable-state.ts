@@ -2,10 +2,10 @@
  * Opens a node's durable state at startup: the MVCC store, the Raft log, the member record, and the timestamp from
  * which its clock resumes.
  */
-import type { RangeId } from '../../base/ids.ts';
-import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import type { RangeId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import { segmentBytesOn } from '../../../cluster/space/disk-shares.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { checkpointedIndexes } from '../../../cluster/store/checkpoints.ts';

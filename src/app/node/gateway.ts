@@ -1,8 +1,8 @@
 /** Assembles the gateway, the part of a node that coordinates its clients' transactions. */
-import type { NodeId } from '../../base/ids.ts';
-import type { Env } from '../../base/env/env.ts';
-import type { NodeInfo } from '../../base/kv/kv-client.ts';
-import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { NodeInfo } from '../../../base/kv/kv-client.ts';
+import type { SpaceAdmin } from '../../../base/kv/space-admin.ts';
 import type { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { FeedServer } from '../../../cluster/feed/feed-server.ts';

@@ -3,7 +3,7 @@
  * - Its wall clock is far ahead of the others (CLOCK-4). The node also logs a warning.
  * - The peer can reach nodes that this node cannot. Clients of those nodes could not reach a leader here.
  */
-import type { Logger } from '../../base/env/env.ts';
+import type { Logger } from '../../../base/env/env.ts';
 import type { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
 import type { LeaderManager } from '../../../cluster/placement/leader-manager.ts';
 import type { Store } from '../../../cluster/store/store.ts';

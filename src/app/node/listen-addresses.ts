@@ -2,8 +2,8 @@
  * The addresses on which a node listens for SQL clients: parses `--listen`, and determines whether other machines can
  * connect.
  */
-import { isOwnMachine, parseIp } from '../../base/ip-address.ts';
-import type { ListenAddress } from '../../base/env/sockets.ts';
+import { isOwnMachine, parseIp } from '../../../base/ip-address.ts';
+import type { ListenAddress } from '../../../base/env/sockets.ts';
 import type { NodeConfig } from './config.ts';
 import { ConfigError, isPort } from './config.ts';
 

@@ -3,7 +3,7 @@
  * CPU time for a long while. It does not report that it is ready until the replay has finished.
  */
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
-import type { Env } from '../../base/env/env.ts';
+import type { Env } from '../../../base/env/env.ts';
 
 const POLL_MS = 50;
 /**

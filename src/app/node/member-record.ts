@@ -3,9 +3,9 @@
  * 0018). The record is written before any other data and belongs together with the log. A directory that has neither is
  * blank, whichever node used it before.
  */
-import type { Disk } from '../../base/env/disk.ts';
-import { DiskError } from '../../base/env/disk.ts';
-import type { Random } from '../../base/env/env.ts';
+import type { Disk } from '../../../base/env/disk.ts';
+import { DiskError } from '../../../base/env/disk.ts';
+import type { Random } from '../../../base/env/env.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import { ConfigError } from './config.ts';
 import type { Incarnation, MemberState } from '../../../cluster/protocol/bodies/members.ts';

@@ -17,11 +17,11 @@
  * be outdated cannot win an election that it had begun. A directory that predates incarnations is treated as a voting
  * member's.
  */
-import type { NodeId } from '../../base/ids.ts';
-import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import type { Disk } from '../../base/env/disk.ts';
-import type { Env } from '../../base/env/env.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Disk } from '../../../base/env/disk.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
 import { isBootstrapVersion } from '../../../cluster/membership/membership-record.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
@@ -35,7 +35,7 @@ import { isLaterIncarnation, writeRecord } from './member-record.ts';
 import type { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
-import { OLDEST_PEER_VERSION } from '../../base/version.ts';
+import { OLDEST_PEER_VERSION } from '../../../base/version.ts';
 
 export interface MembershipPorts {
   readonly env: Env;

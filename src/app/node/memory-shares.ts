@@ -8,7 +8,7 @@
  * A test checks that the shares add up to at most the budget. Apart from the heap limit, nothing bounds memory that is
  * not listed here.
  */
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;

@@ -4,9 +4,9 @@
  * nodes, the cluster, backup jobs, subscriptions, buckets and error classes, which bounds the number of series.
  */
 import type { BackupStatus, NodeStatus, PeerStatus, ReplicationLag } from '../admin/status.ts';
-import { descriptionOf } from '../../base/counter-descriptions.ts';
-import { BUCKET_BOUNDS_MS } from '../../base/duration-histogram.ts';
-import { ERROR_CLASS_NAMES } from '../../base/error-classes.ts';
+import { descriptionOf } from '../../../base/counter-descriptions.ts';
+import { BUCKET_BOUNDS_MS } from '../../../base/duration-histogram.ts';
+import { ERROR_CLASS_NAMES } from '../../../base/error-classes.ts';
 
 type Labels = Readonly<Record<string, string | number>>;
 type Sample = readonly [labels: Labels, value: number];

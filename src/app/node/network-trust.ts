@@ -7,7 +7,7 @@
  * But a node that last ran with certificates refuses to start without them, so that it cannot become insecure by
  * accident.
  */
-import { isOwnMachine } from '../../base/ip-address.ts';
+import { isOwnMachine } from '../../../base/ip-address.ts';
 import type { NodeAddress } from '../../../cluster/membership/membership-record.ts';
 import type { NodeSettings } from './config.ts';
 import { ConfigError } from './config.ts';

@@ -5,8 +5,8 @@
  */
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { CatalogProblem } from '../../../sql/session/catalog-check.ts';
-import type { Logger } from '../../base/env/env.ts';
-import type { HttpAnswer, HttpRequest } from '../../base/env/http.ts';
+import type { Logger } from '../../../base/env/env.ts';
+import type { HttpAnswer, HttpRequest } from '../../../base/env/http.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import type { RoutePorts } from '../console/routes.ts';
 import { answerConsole, isConsolePath } from '../console/routes.ts';

@@ -3,15 +3,15 @@
  * process can handle.
  */
 import type { NetworkStatus, ProcessUsage } from '../admin/status.ts';
-import type { NodeId } from '../../base/ids.ts';
-import type { ScratchFiles } from '../../base/scratch.ts';
-import type { Disk } from '../../base/env/disk.ts';
-import type { Env, Network } from '../../base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { ScratchFiles } from '../../../base/scratch.ts';
+import type { Disk } from '../../../base/env/disk.ts';
+import type { Env, Network } from '../../../base/env/env.ts';
 import type { BackupSizes } from '../../../storage/backup/archive.ts';
-import type { BackupPorts } from '../../base/env/object-store.ts';
-import type { Sockets } from '../../base/env/sockets.ts';
-import type { Backups } from '../../base/kv/backups.ts';
-import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { BackupPorts } from '../../../base/env/object-store.ts';
+import type { Sockets } from '../../../base/env/sockets.ts';
+import type { Backups } from '../../../base/kv/backups.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import type { SessionFactory } from '../../../sql/session/session-api.ts';

@@ -11,10 +11,10 @@ import type {
 } from '../admin/status.ts';
 import type { MonitoredJob } from '../backup/job-monitor.ts';
 import type { ClientStatistics } from '../pgwire/client-statistics.ts';
-import type { DescribedCounters } from '../../base/counter-descriptions.ts';
-import { nodeId } from '../../base/ids.ts';
-import { formatKey } from '../../base/span.ts';
-import type { Env } from '../../base/env/env.ts';
+import type { DescribedCounters } from '../../../base/counter-descriptions.ts';
+import { nodeId } from '../../../base/ids.ts';
+import { formatKey } from '../../../base/span.ts';
+import type { Env } from '../../../base/env/env.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import type { ReplicaReport } from '../../../cluster/protocol/bodies/placement.ts';
 import type { ProtectionStatus } from '../../../cluster/space/protections/protection-monitor.ts';
@@ -28,8 +28,8 @@ import type { NodeConfig } from './config.ts';
 import type { Membership } from './membership.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
-import { withoutValues } from '../../base/kv/keyspace.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { withoutValues } from '../../../base/kv/keyspace.ts';
+import { RELEASE_VERSION } from '../../../base/version.ts';
 
 export interface NodeParts {
   readonly config: NodeConfig;

@@ -2,10 +2,10 @@
  * Identifies the client of an HTTP request. Also has the two checks that keep other websites from using a browser's
  * access: one against cross-site request forgery, and one against DNS rebinding.
  */
-import { parseIp } from '../../base/ip-address.ts';
+import { parseIp } from '../../../base/ip-address.ts';
 import type { Caller } from '../console/calls.ts';
 import { isVisit } from '../console/routes.ts';
-import type { HttpAnswer, HttpRequest } from '../../base/env/http.ts';
+import type { HttpAnswer, HttpRequest } from '../../../base/env/http.ts';
 
 const PROXY_HEADERS: readonly string[] = [
   'forwarded',

@@ -11,19 +11,19 @@
  * in doubt terminates the node.
  */
 import type { SessionFactory } from '../../../sql/session/session-api.ts';
-import type { NodeId, RangeId } from '../../base/ids.ts';
-import { nodeId, rangeId } from '../../base/ids.ts';
-import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
-import { TS_ZERO } from '../../base/timestamp.ts';
-import type { Env } from '../../base/env/env.ts';
-import type { StreamSocket } from '../../base/env/sockets.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { nodeId, rangeId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { StreamSocket } from '../../../base/env/sockets.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import { BackupService } from '../backup/backup-service.ts';
 import { JobMemory } from '../backup/job-memory.ts';
-import type { NodeInfo } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
-import { SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
+import type { NodeInfo } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
 import type { RecentError } from '../pgwire/client-statistics.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';

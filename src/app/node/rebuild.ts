@@ -8,10 +8,10 @@
  * It resumes voting in all ranges at once, when ranges that cover the whole key space are done. For a range that no
  * longer has a replica here, it stores a replica tombstone instead (RANGE-4).
  */
-import type { NodeId, RangeId } from '../../base/ids.ts';
-import { rangeId } from '../../base/ids.ts';
-import type { Key, Span } from '../../base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { rangeId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { RangeLocator } from '../../../cluster/membership/range-locator.ts';
 import type { RangeDescriptor } from '../../../cluster/protocol/range-descriptor.ts';
 import { replicaNodesOf } from '../../../cluster/protocol/range-descriptor.ts';

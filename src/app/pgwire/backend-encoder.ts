@@ -5,14 +5,14 @@
  * `mark` and `truncate` discard unflushed output. An automatic retry uses them to withdraw the results of the failed
  * run.
  */
-import { assert } from '../../base/assert.ts';
+import { assert } from '../../../base/assert.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8 } from '../../../sql/types/text/encoding.ts';
 import type { Notification } from '../../../sql/session/session-api.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/type-registry.ts';
-import { copyBytes } from '../../base/bytes.ts';
+import { copyBytes } from '../../../base/bytes.ts';
 
 /** The properties of a result column that RowDescription reports. */
 export interface ColumnDescription {

@@ -3,10 +3,10 @@
  * kept, because they can contain row data.
  */
 import { SQLSTATE } from '../../../sql/errors/sqlstate.ts';
-import { DurationHistogram } from '../../base/duration-histogram.ts';
-import type { Env } from '../../base/env/env.ts';
-import type { ErrorClass } from '../../base/error-classes.ts';
-import { errorClassOf } from '../../base/error-classes.ts';
+import { DurationHistogram } from '../../../base/duration-histogram.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { ErrorClass } from '../../../base/error-classes.ts';
+import { errorClassOf } from '../../../base/error-classes.ts';
 
 /** A session's role and database. Before the login, the names in the startup packet, or empty strings. */
 export interface ClientNames {

@@ -14,11 +14,11 @@
  * A framing error closes this connection with 08P01 and affects no other. SQL, types and transactions belong to the
  * session. Listening and cancel keys belong to the server.
  */
-import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
-import type { Counters } from '../../base/counters.ts';
-import type { Logger, Timer } from '../../base/env/env.ts';
-import type { StreamSocket } from '../../base/env/sockets.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type { Logger, Timer } from '../../../base/env/env.ts';
+import type { StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session, SessionFactory } from '../../../sql/session/session-api.ts';
 import { UTF8, textEncoding } from '../../../sql/types/text/encoding.ts';

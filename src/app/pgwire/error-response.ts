@@ -4,7 +4,7 @@
  * reported as XX000.
  */
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { Logger } from '../../base/env/env.ts';
+import type { Logger } from '../../../base/env/env.ts';
 import type { ErrorFields } from './backend-encoder.ts';
 import { ProtocolError } from './frontend-decoder.ts';
 

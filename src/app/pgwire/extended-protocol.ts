@@ -3,8 +3,8 @@
  * This layer decodes parameters by the statement's types, tracks each portal's result formats, and selects the row
  * encoder.
  */
-import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type {
   DecodeParameters,

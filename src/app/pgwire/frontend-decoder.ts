@@ -8,13 +8,13 @@
  *
  * Byte arrays in messages are views of the input chunks. A consumer that keeps one must copy it.
  */
-import { copyBytes } from '../../base/bytes.ts';
-import { QuorateError } from '../../base/errors.ts';
-import { protocolOf } from '../../base/wrong-port.ts';
+import { copyBytes } from '../../../base/bytes.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import { protocolOf } from '../../../base/wrong-port.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8, decodeUtf8 } from '../../../sql/types/text/encoding.ts';
-import { heapHasRoomFor } from '../../base/heap-gauge.ts';
+import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
 import { allocationFailure } from '../../../sql/errors/out-of-memory.ts';
 
 export class ProtocolError extends QuorateError<'08P01'> {

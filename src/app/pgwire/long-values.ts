@@ -2,9 +2,9 @@
  * Encodes long text, array and jsonb values in chunks before their row is written, so that the encoding can yield to
  * the event loop.
  */
-import type { Work } from '../../base/work.ts';
-import { inParts } from '../../base/work.ts';
-import { ByteWriter } from '../../base/bytes.ts';
+import type { Work } from '../../../base/work.ts';
+import { inParts } from '../../../base/work.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import { writeArrayElements, writeArrayHeader } from '../../../sql/types/arrays/array-binary.ts';
 import { encodeElements } from '../../../sql/types/arrays/array-text.ts';
 import { JSONB_VERSION } from '../../../sql/types/modules/json-types.ts';

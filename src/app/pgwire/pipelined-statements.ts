@@ -9,7 +9,7 @@
  * cancels the whole batch. Statements that share one Sync are not batched: they form one transaction and see each
  * other's effects.
  */
-import { isPromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
 import type {
   BoundStatement,
   DecodeParameters,

@@ -2,8 +2,8 @@
  * Encodes DataRow messages directly into the output buffer, with each value in the format that the client requested. A
  * column's encoding function is chosen once per result, not once per row.
  */
-import { ByteWriter } from '../../base/bytes.ts';
-import type { Work } from '../../base/work.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import type { Work } from '../../../base/work.ts';
 import { binaryEncoderFor } from '../../../sql/types/binary-format.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';

@@ -5,11 +5,11 @@
  * Clients that have not logged in do not count against that limit, but have a login timeout. If too many of them are
  * pending, one from the address with the most pending connections is dropped.
  */
-import { firstOfLargestGroup } from '../../base/collections/first-of-largest-group.ts';
-import type { IpRange } from '../../base/ip-address.ts';
-import { parseRange } from '../../base/ip-address.ts';
-import type { Env } from '../../base/env/env.ts';
-import type { ListenAddress, Listener, Sockets, StreamSocket } from '../../base/env/sockets.ts';
+import { firstOfLargestGroup } from '../../../base/collections/first-of-largest-group.ts';
+import type { IpRange } from '../../../base/ip-address.ts';
+import { parseRange } from '../../../base/ip-address.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { ListenAddress, Listener, Sockets, StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { SessionFactory } from '../../../sql/session/session-api.ts';
 import { ClientStatistics } from './client-statistics.ts';

@@ -3,10 +3,10 @@
  * encoded as they are produced, and flushed when the buffer is large. If the client does not read, the producer waits
  * (backpressure).
  */
-import type { MaybePromise } from '../../base/maybe-promise.ts';
-import type { Work } from '../../base/work.ts';
-import type { Logger } from '../../base/env/env.ts';
-import type { StreamSocket } from '../../base/env/sockets.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Work } from '../../../base/work.ts';
+import type { Logger } from '../../../base/env/env.ts';
+import type { StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Notice } from '../../../sql/errors/notice.ts';
 import type { ResultColumn } from '../../../sql/types/result-column.ts';

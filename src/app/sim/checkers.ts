@@ -4,10 +4,10 @@
  * safety properties are checked in `raft-checker.ts`.
  */
 import { createHash } from 'node:crypto';
-import type { RangeId } from '../../base/ids.ts';
-import type { Key, Span } from '../../base/span.ts';
-import { KEY_MAX, KEY_MIN, formatKey, spanOutside, spansOverlap } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
+import type { RangeId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, formatKey, spanOutside, spansOverlap } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { isNewer, isSettled } from '../../../cluster/protocol/range-descriptor.ts';
 import { isMerging } from '../../../cluster/replica/merge-marks.ts';
 import { stagedNames } from '../../../cluster/replica/range-state.ts';

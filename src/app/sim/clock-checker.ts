@@ -11,7 +11,7 @@ import {
   addMs,
   maxTimestamp,
   timestampOfUnixMs,
-} from '../../base/timestamp.ts';
+} from '../../../base/timestamp.ts';
 import { acceptorsOf } from '../../../cluster/clock/acceptors.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import { Violation } from './workload.ts';

@@ -13,7 +13,7 @@ import type {
   EngineWrite,
   IterateOptions,
 } from '../../../storage/engine/engine.ts';
-import type { Random } from '../../base/env/env.ts';
+import type { Random } from '../../../base/env/env.ts';
 import { EngineError } from '../../../storage/engine/engine.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';
 

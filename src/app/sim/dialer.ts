@@ -2,8 +2,8 @@
  * Simulated connections from a node to the SQL port of a node, for subscriptions. The host `simN` is node N. Bytes
  * arrive in order after a random delay. A connection closes when either process dies, or when a workload cuts it.
  */
-import type { DialedSocket, Dialer, DialHandlers } from '../../base/env/dialer.ts';
-import type { SocketHandlers, StreamSocket } from '../../base/env/sockets.ts';
+import type { DialedSocket, Dialer, DialHandlers } from '../../../base/env/dialer.ts';
+import type { SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts';
 import type { SimProcess, SimWorld } from './world.ts';
 
 const DELAY_MS_MAX = 5;

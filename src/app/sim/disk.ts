@@ -5,10 +5,10 @@
  * Durability is tracked per file. Creating, renaming and removing a file are atomic and immediately durable.
  * `beforeChange` can delay a rename or removal.
  */
-import { copyOf } from '../../base/bytes.ts';
-import type { Disk, DiskFile } from '../../base/env/disk.ts';
-import { DiskError } from '../../base/env/disk.ts';
-import type { Random } from '../../base/env/env.ts';
+import { copyOf } from '../../../base/bytes.ts';
+import type { Disk, DiskFile } from '../../../base/env/disk.ts';
+import { DiskError } from '../../../base/env/disk.ts';
+import type { Random } from '../../../base/env/env.ts';
 import type { Delay } from './world.ts';
 
 interface Write {

@@ -2,8 +2,8 @@
  * Fault injection for the simulator. Each round heals the previous round's faults and starts new ones, of the kinds
  * selected for the run. Clock offsets are never healed.
  */
-import type { NodeId } from '../../base/ids.ts';
-import type { Random } from '../../base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { Random } from '../../../base/env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';

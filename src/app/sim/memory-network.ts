@@ -3,8 +3,8 @@
  * between two nodes is a separate connection, and a peer is up while both connections are open. A subclass decides when
  * frames and notifications arrive, and closes connections to inject faults.
  */
-import type { Network, NetworkHandlers } from '../../base/env/env.ts';
-import type { NodeId } from '../../base/ids.ts';
+import type { Network, NetworkHandlers } from '../../../base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
 
 export function linkOf(from: NodeId, to: NodeId): string {
   return `${from}>${to}`;

@@ -1,6 +1,6 @@
 /** An in-memory implementation of `ScratchFiles`, for tests and the simulator. */
-import { ByteWriter } from '../../base/bytes.ts';
-import type { ScratchFile, ScratchFiles } from '../../base/scratch.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import type { ScratchFile, ScratchFiles } from '../../../base/scratch.ts';
 import type { Delay } from './world.ts';
 
 export class MemoryScratch implements ScratchFiles {

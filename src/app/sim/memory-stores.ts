@@ -3,16 +3,16 @@
  * directories and buckets. It outlives the nodes, and several clusters can share it.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import { untilAborted } from '../../base/cancellation.ts';
-import type { Scheduler } from '../../base/env/env.ts';
-import type { BackupPorts, ObjectStore, StoredObject } from '../../base/env/object-store.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
+import type { BackupPorts, ObjectStore, StoredObject } from '../../../base/env/object-store.ts';
 import {
   checkFolderName,
   checkObjectName,
   parseBackupLocation,
   unknownKeyError,
-} from '../../base/kv/backup-location.ts';
-import { BackupError } from '../../base/kv/backups.ts';
+} from '../../../base/kv/backup-location.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
 
 interface StoreCall {
   readonly kind: 'create' | 'read' | 'list' | 'remove';

@@ -9,7 +9,7 @@
  * Only entries in memory are inspected. Entries far below the commit index were checked earlier.
  */
 import { crc32 } from 'node:zlib';
-import type { RangeId } from '../../base/ids.ts';
+import type { RangeId } from '../../../base/ids.ts';
 import type { RaftNode } from '../../../cluster/raft/raft-node.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import { Violation } from './workload.ts';

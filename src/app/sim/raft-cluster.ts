@@ -11,11 +11,11 @@ import type { Configuration } from '../../../cluster/raft/quorum.ts';
 import { RaftNode } from '../../../cluster/raft/raft-node.ts';
 import type { RaftOptions } from '../../../cluster/raft/raft-options.ts';
 import type { HardState, LogRead, Ready } from '../../../cluster/raft/ready.ts';
-import { must } from '../../base/assert.ts';
-import { Counters } from '../../base/counters.ts';
-import type { NodeId } from '../../base/ids.ts';
-import { nodeId } from '../../base/ids.ts';
-import type { Random } from '../../base/env/env.ts';
+import { must } from '../../../base/assert.ts';
+import { Counters } from '../../../base/counters.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { Random } from '../../../base/env/env.ts';
 
 interface Checkpoint {
   readonly index: number;

@@ -3,9 +3,9 @@
  * controller would. Nodes join, are decommissioned or are lost permanently. Replicas move to random nodes, and adjacent
  * ranges merge. Any operation may fail, and only joins are awaited.
  */
-import type { NodeId } from '../../base/ids.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
-import { MembershipError } from '../../base/kv/membership-error.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { MembershipError } from '../../../base/kv/membership-error.ts';
 import type { NodeSettings } from '../node/config.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
 import type { RangeDescriptor } from '../../../cluster/protocol/range-descriptor.ts';

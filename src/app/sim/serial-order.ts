@@ -6,7 +6,7 @@
  * one operation. A transaction that changed nothing takes the first position at which its responses match, because a
  * later position could not help any other transaction.
  */
-import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 export interface TimedTxn {
   /** `begin`, `commit` and `end` are readings of a counter that orders the clients' events in real time. */

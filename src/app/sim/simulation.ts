@@ -5,14 +5,14 @@
  * trace.
  */
 import process from 'node:process';
-import type { Probe } from '../../base/sim-hooks/probe.ts';
-import type { Random } from '../../base/env/env.ts';
+import type { Probe } from '../../../base/sim-hooks/probe.ts';
+import type { Random } from '../../../base/env/env.ts';
 import { nameOf } from '../check/anomaly.ts';
 import { checkTransactions, explain } from '../check/check-history.ts';
 import type { Transaction } from '../check/history.ts';
-import type { Key } from '../../base/span.ts';
-import type { KvClient } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { NodeSettings } from '../node/config.ts';
 import { ClockChecker } from './clock-checker.ts';
@@ -31,7 +31,7 @@ import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
 import type { Reshape } from './reshaper.ts';
 import { RESHAPES, AGGRESSIVE_PLACEMENT } from './reshaper.ts';
-import type { BulkSizes } from '../../base/bulk-sizes.ts';
+import type { BulkSizes } from '../../../base/bulk-sizes.ts';
 import { BackupChecker, drawBackups } from './backups/backup-checker.ts';
 import { CommitLog } from './feeds/commit-log.ts';
 import { FeedChecker, drawFeeds } from './feeds/feed-checker.ts';

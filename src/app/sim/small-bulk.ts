@@ -1,9 +1,9 @@
 /**
  * Shrinks size thresholds for one run, so that a few dozen rows take the bulk code paths meant for millions of rows.
  */
-import type { BulkSizes } from '../../base/bulk-sizes.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
-import type { Random } from '../../base/env/env.ts';
+import type { BulkSizes } from '../../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { Random } from '../../../base/env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 
 const ROW_LOCKS = [0, 1, 2, 10, 30];

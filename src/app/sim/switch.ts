@@ -2,8 +2,8 @@
  * The simulator's network and its faults. A partitioned link drops frames silently. When a connection closes, both
  * nodes are notified.
  */
-import type { NodeId } from '../../base/ids.ts';
-import type { NetworkHandlers } from '../../base/env/env.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { NetworkHandlers } from '../../../base/env/env.ts';
 import { MemoryNetwork, linkOf } from './memory-network.ts';
 import type { SimWorld } from './world.ts';
 

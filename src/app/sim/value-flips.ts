@@ -3,10 +3,10 @@
  * (RANGE-5). It uses its own random stream. New damage is injected only after all earlier damage is repaired, because a
  * range cannot survive damage to a majority of its replicas.
  */
-import type { Random } from '../../base/env/env.ts';
-import { KEY_MAX, KEY_MIN, pointSpan } from '../../base/span.ts';
-import type { Key } from '../../base/span.ts';
-import { isFenceKey } from '../../base/kv/keyspace.ts';
+import type { Random } from '../../../base/env/env.ts';
+import { KEY_MAX, KEY_MIN, pointSpan } from '../../../base/span.ts';
+import type { Key } from '../../../base/span.ts';
+import { isFenceKey } from '../../../base/kv/keyspace.ts';
 import { MEMBERSHIP_KEY } from '../../../cluster/membership/membership-record.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import { ignoreDamagedEntry } from '../../../storage/engine/engine.ts';

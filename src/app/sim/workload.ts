@@ -3,9 +3,9 @@
  * workloads are in `workloads/`. A custom workload is a module whose default export is a `Workload`. A workload must
  * take all randomness from its context, or the run cannot be reproduced from its seed.
  */
-import type { BulkSizes } from '../../base/bulk-sizes.ts';
-import type { Random } from '../../base/env/env.ts';
-import { QuorateError } from '../../base/errors.ts';
+import type { BulkSizes } from '../../../base/bulk-sizes.ts';
+import type { Random } from '../../../base/env/env.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import type { SimClient } from './client.ts';
 import type { EmbeddedCluster } from './cluster.ts';
 import type { CommitLog } from './feeds/commit-log.ts';

@@ -5,10 +5,10 @@
  */
 import { nextTick } from 'node:process';
 import { setImmediate as nextTurn } from 'node:timers';
-import { must } from '../../base/assert.ts';
-import { Counters } from '../../base/counters.ts';
-import { EPOCH_UNIX_MS } from '../../base/timestamp.ts';
-import type { Clock, Env, Logger, Random, Scheduler, Timer } from '../../base/env/env.ts';
+import { must } from '../../../base/assert.ts';
+import { Counters } from '../../../base/counters.ts';
+import { EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
+import type { Clock, Env, Logger, Random, Scheduler, Timer } from '../../../base/env/env.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;

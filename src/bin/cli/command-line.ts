@@ -1,7 +1,7 @@
 /** Parses a whole command line against the definitions in commands.ts, and formats the help. */
 import process from 'node:process';
 import { Command } from 'commander';
-import { must } from '../../base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { readConfigFile } from './config-file.ts';
 import { packageVersion } from '../../app/host/package.ts';
@@ -16,7 +16,7 @@ import {
   unknownOption,
 } from './flag-parser.ts';
 import { withoutPasswords } from '../../app/client/connection-string.ts';
-import { didYouMean } from '../../base/similar-words.ts';
+import { didYouMean } from '../../../base/similar-words.ts';
 
 /** A parsed command line that has not run yet. */
 export interface Invocation {

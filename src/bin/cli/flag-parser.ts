@@ -1,10 +1,10 @@
 /** Parses the flags of one command with commander, and turns commander's errors into `UsageError`s. */
 import { Command, Option } from 'commander';
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import type { Flag, FlagValues, Flags } from './definition.ts';
 import { flagDefault, flagDescription, flagSyntax } from './definition.ts';
 import { withoutPasswords } from '../../app/client/connection-string.ts';
-import { didYouMean } from '../../base/similar-words.ts';
+import { didYouMean } from '../../../base/similar-words.ts';
 
 /** An invalid command line. The message is one line that ends with a pointer to the help. */
 export class UsageError extends QuorateError<'usage'> {

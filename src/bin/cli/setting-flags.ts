@@ -3,7 +3,7 @@
  * flag is omitted keeps its value from `node.json`.
  */
 import path from 'node:path';
-import { readLocality } from '../../base/kv/locality.ts';
+import { readLocality } from '../../../base/kv/locality.ts';
 import type { NodeSettings } from '../../app/node/config.ts';
 import {
   DEFAULT_MEMORY_BYTES,

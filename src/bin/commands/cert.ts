@@ -13,7 +13,7 @@ import {
   CertificateError,
   certificatesIn,
   formatTime,
-} from '../../base/env/node/net/certificate-files.ts';
+} from '../../../base/env/node/net/certificate-files.ts';
 import type { IssuedPair, Lifetime } from '../../app/host/certificates/issue-certificate.ts';
 import {
   issueAuthority,

@@ -5,8 +5,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QueryResult, WireClient } from '../../app/client/wire-client.ts';
 import { ConfigError } from '../../app/node/config.ts';
-import { must } from '../../base/assert.ts';
-import { QuorateError } from '../../base/errors.ts';
+import { must } from '../../../base/assert.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import type { NodeAddress } from './connect/cluster-name.ts';
 import { ConnectError, isAboutLogin } from './connect/connect-error.ts';
 import type { Connector } from './connect/connector.ts';

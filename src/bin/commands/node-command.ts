@@ -12,7 +12,7 @@ import { belongsToRemovedNode, readConfig } from '../../app/host/directory/node-
 import { addNodeLikeLast } from '../../app/host/supervisor/add-node.ts';
 import { printable } from '../../app/import/printable.ts';
 import { ConfigError } from '../../app/node/config.ts';
-import { NODE_ID_MAX } from '../../base/ids.ts';
+import { NODE_ID_MAX } from '../../../base/ids.ts';
 import type { NodeAction, NodeFlags } from '../cli/cluster-commands.ts';
 import { Connector } from './connect/connector.ts';
 import { MemberSql } from './member-sql.ts';

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import type { PackedReplay } from '../../app/console/packed-replay.ts';
 import { packReplay } from '../../app/console/packed-replay.ts';
 import type { Replay } from '../../app/console/replay.ts';

@@ -6,11 +6,11 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import process from 'node:process';
 import { pathToFileURL } from 'node:url';
-import { QuorateError } from '../../base/errors.ts';
-import type { Rule } from '../../base/sim-hooks/mutant.ts';
-import { RULES } from '../../base/sim-hooks/mutant.ts';
-import type { Probe } from '../../base/sim-hooks/probe.ts';
-import { PROBES } from '../../base/sim-hooks/probe.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import type { Rule } from '../../../base/sim-hooks/mutant.ts';
+import { RULES } from '../../../base/sim-hooks/mutant.ts';
+import type { Probe } from '../../../base/sim-hooks/probe.ts';
+import { PROBES } from '../../../base/sim-hooks/probe.ts';
 import type { Replay } from '../../app/console/replay.ts';
 import { SCENARIOS, SEED_MAX, isScenario } from '../../app/console/replay.ts';
 import { resolveAlias } from '../../app/sim/aliases.ts';
@@ -29,7 +29,7 @@ import { WORKLOADS } from '../../app/sim/workloads/index.ts';
 import { replayWriter } from './replay-page.ts';
 import type { SimFlags } from '../cli/testing-commands.ts';
 import { SEED_RUN_FLAGS } from '../cli/seed-run-flags.ts';
-import { didYouMean } from '../../base/similar-words.ts';
+import { didYouMean } from '../../../base/similar-words.ts';
 
 class UsageError extends QuorateError<'usage'> {
   override readonly name = 'UsageError';

@@ -8,7 +8,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { nodeClock } from '../../base/env/node/node-clock.ts';
+import { nodeClock } from '../../../base/env/node/node-clock.ts';
 import { makeDataDirectory } from '../../app/host/directory/data-directory.ts';
 import { lockDirectory } from '../../app/host/directory/directory-lock.ts';
 import type { MemberConfig, NodeConfig } from '../../app/node/config.ts';

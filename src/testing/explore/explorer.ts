@@ -1,5 +1,5 @@
 /** Runs a scenario with the plan of each seed and checks each run. The first failing run is shrunk and reported. */
-import { EPOCH_UNIX_MS } from '../../base/timestamp.ts';
+import { EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import { ClusterPool } from '../cluster.ts';
 import { Connection } from '../connection.ts';
 import { realMs } from '../real-time.ts';

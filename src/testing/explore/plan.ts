@@ -2,8 +2,8 @@
  * The plan that fully determines an `explore` run: each client's node, the order of the statements, and the faults
  * between them.
  */
-import { must } from '../../base/assert.ts';
-import type { Random } from '../../base/env/env.ts';
+import { must } from '../../../base/assert.ts';
+import type { Random } from '../../../base/env/env.ts';
 import { seededRandom } from '../../app/sim/world.ts';
 
 export type Fault =

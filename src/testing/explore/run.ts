@@ -2,7 +2,7 @@
  * One `explore` run. It runs the scenario's clients on a fresh cluster, first step by step as the plan specifies, and
  * then to completion.
  */
-import { must } from '../../base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Image } from '../cluster-runtime.ts';
 import { ClusterRuntime } from '../cluster-runtime.ts';
 import type { Scenario } from '../types.ts';

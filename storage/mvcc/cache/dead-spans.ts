@@ -16,11 +16,11 @@
  *
  * The cache is bounded by estimated heap bytes and uses CLOCK (second-chance) eviction. All methods are synchronous.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MIN, keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { maxTimestamp, minTimestamp, TS_ZERO } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MIN, keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp, minTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { MvccWrite } from '../mvcc-types.ts';
 import { SpanList } from '../span-list.ts';

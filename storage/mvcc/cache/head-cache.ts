@@ -25,10 +25,10 @@
  * Values are not copied into or out of the cache (each has its own memory, ENGINE-4), so callers must not modify them.
  * The cache is bounded by estimated heap bytes and uses CLOCK (second-chance) eviction. All methods are synchronous.
  */
-import { assert } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MIN } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MIN } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { EngineEntry, EngineWrite } from '../../engine/engine.ts';
 import { headTimestamp, headValue, isHeadKey, keyOfHead } from '../mvcc-key.ts';
 import { SpanList } from '../span-list.ts';

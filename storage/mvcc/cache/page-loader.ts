@@ -7,11 +7,11 @@
  * credit, and a load, which runs in the background, uses it up. Loading thus costs about as much as the slow reads did,
  * even if the cache is too small to help.
  */
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { pointSpan } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Scheduler } from '../../../src/base/env/env.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { pointSpan } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
 import { EngineError } from '../../engine/engine.ts';
 import { yieldToEventLoop } from '../maintenance/batch-writer.ts';
 import type { PageSources } from '../scan/packed-scan.ts';

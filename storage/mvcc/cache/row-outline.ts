@@ -2,9 +2,9 @@
  * What a cached page keeps of its rows after it has dropped them (row-pages.ts): their number, their size, and the
  * first and last key. That is enough to pass the page through a scan whose reader has the decoded columns.
  */
-import { assert } from '../../../src/base/assert.ts';
-import { PackedRows } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
+import { assert } from '../../../base/assert.ts';
+import { PackedRows } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
 
 const NO_BYTES = Buffer.alloc(0);
 const NO_STARTS = new Uint32Array(0);

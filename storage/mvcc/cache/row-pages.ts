@@ -24,13 +24,13 @@
  *
  * All methods are synchronous.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { CacheAllowance, PackedRows } from '../../../src/base/packed-rows.ts';
-import { packRows } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MIN, spanContains } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, maxTimestamp, minTimestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { CacheAllowance, PackedRows } from '../../../base/packed-rows.ts';
+import { packRows } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MIN, spanContains } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, maxTimestamp, minTimestamp } from '../../../base/timestamp.ts';
 import type { MvccOptions, MvccWrite } from '../mvcc-types.ts';
 import { RowOutline, ownKey } from './row-outline.ts';
 import { SpanList } from '../span-list.ts';

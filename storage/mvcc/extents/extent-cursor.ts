@@ -2,9 +2,9 @@
  * A cursor over heads (newest versions) in a span that contains extents (extent-engine.ts). It merges the individually
  * stored heads with the rows of the extents' blocks. Both are read from one snapshot.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Span } from '../../../src/base/span.ts';
-import { spanContains, spansOverlap } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { Span } from '../../../base/span.ts';
+import { spanContains, spansOverlap } from '../../../base/span.ts';
 import { decodeBlock } from '../../codec/row-block.ts';
 import type {
   EngineCursor,

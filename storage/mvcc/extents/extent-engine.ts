@@ -15,10 +15,10 @@
  * The list of extents is kept in memory, at about 200 bytes per megabyte of rows, and is updated after each batch
  * completes. A cursor over heads must have both bounds within the key space of heads.
  */
-import { must } from '../../../src/base/assert.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter, pointSpan, spanCovers } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
 import { decodeBlock, encodeBlock, findInBlock } from '../../codec/row-block.ts';
 import { ChunkWrites } from '../../codec/write-chunk.ts';
 import type {

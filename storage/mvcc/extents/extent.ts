@@ -3,11 +3,11 @@
  * packed into blocks of a few kilobytes (row-block.ts), instead of one engine entry each. The extent's *block index*
  * lists the last key that each block had when it was written.
  */
-import { must } from '../../../src/base/assert.ts';
-import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import type { AttemptId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { ChunkBuilder } from '../../codec/write-chunk.ts';
 import type { EngineWrite } from '../../engine/engine.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';

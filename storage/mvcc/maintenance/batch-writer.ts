@@ -7,9 +7,9 @@
  * - The head cache is invalidated as soon as a batch completes, before the caller continues.
  * - An older version or a tombstone is added to a garbage list in the same batch that writes it.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Scheduler } from '../../../src/base/env/env.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
 import type { EngineWrite } from '../../engine/engine.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
 import { spanOfPart } from '../memtable/bulk-rows.ts';

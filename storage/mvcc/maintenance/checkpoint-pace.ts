@@ -6,7 +6,7 @@
  * memtable fill up, so its free space is divided among the remaining batches, and a pause ends when its share is used.
  * With no free space there are no pauses.
  */
-import type { Scheduler } from '../../../src/base/env/env.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
 
 /** A pause consists of sleeps of this length, so that it ends promptly when the checkpoint becomes urgent. */
 const SLEEP_STEP_MS = 20;

@@ -5,7 +5,7 @@
  * A region is the span of the deleted keys that share a prefix. For MVCC versions, that is roughly one index. Regions
  * are tracked only in memory, so after a restart their space is left to LevelDB's own compactions.
  */
-import type { Span } from '../../../src/base/span.ts';
+import type { Span } from '../../../base/span.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { ignoreDamagedEntry } from '../../engine/engine.ts';
 import { compactInPieces } from '../../engine/compact-in-pieces.ts';

@@ -14,9 +14,9 @@
  * reads trigger LevelDB compactions. Dropping versions during compaction needs a compaction filter, which the binding
  * does not offer.
  */
-import { assert } from '../../../src/base/assert.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { maxTimestamp, TS_ZERO } from '../../../src/base/timestamp.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Engine, EngineWrite } from '../../engine/engine.ts';
 import { readEntries } from '../../engine/read-entries.ts';
 import { decodeTimestamp, encodeTimestamp, listKey, listNumber, LISTS_SPAN } from '../mvcc-key.ts';

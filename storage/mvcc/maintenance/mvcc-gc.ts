@@ -11,9 +11,9 @@
  *
  * Entries that cannot be deleted yet are listed again, in the batch that deletes the old lists.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { readEntries } from '../../engine/read-entries.ts';
 import type { BatchWriter } from './batch-writer.ts';

@@ -23,11 +23,11 @@
  * Each step holds the store's writer lock, so checkpoints run only between steps. They contain nothing of the span,
  * because nothing is applied to it during the installation.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import { assert } from '../../../src/base/assert.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { maxTimestamp, TS_ZERO } from '../../../src/base/timestamp.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Engine, EngineWrite } from '../../engine/engine.ts';
 import { DamagedEntry } from '../../engine/engine.ts';
 import type { BatchWriter } from './batch-writer.ts';

@@ -2,8 +2,8 @@
  * Removes from the engine all versions of a span that can no longer be read, such as a dropped index. It writes no
  * tombstones, so it needs almost no free space. It works in bounded steps, and any prefix of them may survive a crash.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter, spanCovers } from '../../../src/base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, spanCovers } from '../../../base/span.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import { headSpan, historySpan, keyOfHead } from '../mvcc-key.ts';

@@ -4,9 +4,9 @@
  *
  * Parts do not overlap. A row that is written again becomes an ordinary memtable entry, which hides the row here.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { ChunkWrites } from '../../codec/write-chunk.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import type { VersionInfo } from '../mvcc-types.ts';

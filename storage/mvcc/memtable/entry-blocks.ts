@@ -10,10 +10,10 @@
  * All methods are synchronous. A change invalidates cursors, so a cursor must not be kept across an await while entries
  * may be added.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
 import type { MemEntries } from './mem-entries.ts';
 import type { MemVersion } from './version-rows.ts';
 import { RowVersion } from './version-rows.ts';

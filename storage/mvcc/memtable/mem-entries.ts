@@ -2,9 +2,9 @@
  * The entries of a memtable: each key with its newest version. They are stored as parallel arrays indexed by entry
  * number. Numbers are assigned in insertion order and are never reused.
  */
-import type { Key } from '../../../src/base/span.ts';
-import { KEY_MIN } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Key } from '../../../base/span.ts';
+import { KEY_MIN } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { NO_ROW, VersionRows } from './version-rows.ts';
 
 export class MemEntries {

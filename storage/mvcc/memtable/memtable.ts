@@ -9,8 +9,8 @@
  *
  * All methods are synchronous. A change invalidates every `TableCursor`, so a cursor must not be kept across an await.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { ChunkWrites, chunkSpan } from '../../codec/write-chunk.ts';
 import type { BulkPart } from './bulk-rows.ts';
 import { BulkRows } from './bulk-rows.ts';

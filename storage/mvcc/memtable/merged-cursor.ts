@@ -1,6 +1,6 @@
 /** Merges two cursors over one memtable. If both have a key, the first cursor takes precedence. */
-import type { Key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import type { MemVersion } from './version-rows.ts';
 

@@ -11,10 +11,10 @@
  *         int32       row number of the next older version
  *         4 x int32   attempt id (13 bytes), and the `HISTORICAL` flag above its last byte
  */
-import { assert } from '../../../src/base/assert.ts';
-import type { AttemptId } from '../../../src/base/ids.ts';
-import { ATTEMPT_ID_LENGTH } from '../../../src/base/ids.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { assert } from '../../../base/assert.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import { ATTEMPT_ID_LENGTH } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { isNewer } from '../mvcc-key.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 

@@ -5,11 +5,11 @@
  * As in every scan (mvcc-scan.ts), the memtables are inspected and the engine snapshot is taken synchronously in the
  * call.
  */
-import type { PackedRows } from '../../../src/base/packed-rows.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { packBlocks } from '../../codec/row-block.ts';
 import type { EngineSnapshot } from '../../engine/engine.ts';
 import { readEntries } from '../../engine/read-entries.ts';

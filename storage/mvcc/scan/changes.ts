@@ -4,11 +4,11 @@
  * A page normally ends at a key. If its first key alone has too many changes, it ends at a timestamp instead. Recent
  * changes come from the memtables, whose index skips unchanged keys. Older ones need a scan of the engine.
  */
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import { reached } from '../../../src/base/sim-hooks/probe.ts';
-import { justBefore, TS_MAX, type Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { justBefore, TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { MemVersion } from '../memtable/version-rows.ts';

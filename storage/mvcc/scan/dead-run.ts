@@ -5,10 +5,10 @@
  *
  * A run never crosses an await, because a write could land in the part already scanned before the run is recorded.
  */
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { DeadSpans } from '../cache/dead-spans.ts';
 
 export class DeadRun {

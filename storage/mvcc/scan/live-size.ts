@@ -7,8 +7,8 @@
  * unit of weight at its place, and a gap between two samples is assumed to have their mean. The next sample goes into
  * the gap whose estimate is least certain, which finds the edge of a deleted stretch by bisection.
  */
-import type { LiveSize } from '../../../src/base/span-measure.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { LiveSize } from '../../../base/span-measure.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type { MvccScanOptions, MvccScanResult } from '../mvcc-types.ts';
 import type { Mvcc } from '../mvcc.ts';
 

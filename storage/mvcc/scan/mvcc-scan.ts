@@ -17,12 +17,12 @@
  * The history is read only for a key whose head is above `ts` and that has no visible version in the memtables.
  * Memtable cursors are never kept across an await, so every merge seeks again.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { minTimestamp } from '../../../src/base/timestamp.ts';
-import type { Scheduler } from '../../../src/base/env/env.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { minTimestamp } from '../../../base/timestamp.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { yieldToEventLoop } from '../maintenance/batch-writer.ts';
 import { DeadRun } from './dead-run.ts';

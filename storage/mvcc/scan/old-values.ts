@@ -2,9 +2,9 @@
  * Looks in the engine for the values that changes have replaced. Neighboring keys are read with one cursor, because a
  * lookup for each key would cost far more.
  */
-import { must } from '../../../src/base/assert.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import { justBefore } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { keyAfter } from '../../../base/span.ts';
+import { justBefore } from '../../../base/timestamp.ts';
 import type { Engine } from '../../engine/engine.ts';
 import {
   decodeHistoryKey,

@@ -6,14 +6,14 @@
  * bulk-loaded data (bulk-scan.ts). They are then packed, and cached as pages if they have not changed since the
  * snapshot. A page without rows serves only a reader that has its columns, and counts as not cached for any other.
  */
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { abandon, isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { abandon, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type {
   DecodedColumns,
   PackedPart,
   PackedRows,
   KeyChange,
-} from '../../../src/base/packed-rows.ts';
+} from '../../../base/packed-rows.ts';
 import {
   packRows,
   sizeOfPart,
@@ -21,9 +21,9 @@ import {
   patched,
   patchedParts,
   rowsOfPart,
-} from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+} from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
 import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from '../mvcc.ts';

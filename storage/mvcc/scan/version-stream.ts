@@ -6,8 +6,8 @@
  * that was applied when it began. It may also include later versions. That is harmless: the receiver applies those log
  * entries again, and applying a version twice has no effect.
  */
-import type { Key, Span } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
 import type { Engine, EngineCursor, EngineSnapshot } from '../../engine/engine.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import {

@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { ROOT } from '../../support/project-root.ts';
 
 export const FOLDER = path.join(ROOT, 'test/clients');

@@ -15,8 +15,8 @@ import {
   STATUS_GAUGES,
   metricOf,
 } from '../../../src/app/node/metrics.ts';
-import { COUNTER_DESCRIPTIONS } from '../../../src/base/counter-descriptions.ts';
-import { ERROR_CLASS_NAMES } from '../../../src/base/error-classes.ts';
+import { COUNTER_DESCRIPTIONS } from '../../../base/counter-descriptions.ts';
+import { ERROR_CLASS_NAMES } from '../../../base/error-classes.ts';
 import { ROOT } from '../../support/project-root.ts';
 
 /** An expression, the time for which it must be true, and a summary. */

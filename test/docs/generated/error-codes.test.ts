@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { SqlState } from '../../../sql/errors/sqlstate.ts';
 import CONDITIONS from '../../../sql/errors/data/condition-names.json' with { type: 'json' };
 import { SQLSTATE } from '../../../sql/errors/sqlstate.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import * as exitCodes from '../../../src/app/host/process/exit-codes.ts';
 import { codeBlock, expectPage, prose, table } from './page.ts';
 import { SOURCE_FILES, readSource } from './source-constants.ts';

@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, it } from 'vitest';
 import { reserveOf } from '../../../cluster/space/disk-shares.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { MemoryShares } from '../../../src/app/node/memory-shares.ts';
 import {
   callWorkersOf,

@@ -1,8 +1,8 @@
 /** Generates docs/reference/metrics.md. */
 import { it } from 'vitest';
-import { COUNTER_DESCRIPTIONS } from '../../../src/base/counter-descriptions.ts';
-import { BUCKET_BOUNDS_MS } from '../../../src/base/duration-histogram.ts';
-import { ERROR_CLASSES, ERROR_CLASS_NAMES } from '../../../src/base/error-classes.ts';
+import { COUNTER_DESCRIPTIONS } from '../../../base/counter-descriptions.ts';
+import { BUCKET_BOUNDS_MS } from '../../../base/duration-histogram.ts';
+import { ERROR_CLASSES, ERROR_CLASS_NAMES } from '../../../base/error-classes.ts';
 import {
   ERRORS_METRIC,
   HISTOGRAMS,
@@ -45,7 +45,7 @@ function counterSections(): string[] {
 it('docs/reference/metrics.md is up to date', async () => {
   await expectPage('metrics.md', {
     title: 'Metrics',
-    source: '`src/base/counter-descriptions.ts` and `src/app/node/metrics.ts`',
+    source: '`base/counter-descriptions.ts` and `src/app/node/metrics.ts`',
     blocks: [
       prose(`Each node reports its own metrics over HTTP: as JSON under \`counters\` in \`/status\`, and in the
         Prometheus text format at \`/metrics\`.`),

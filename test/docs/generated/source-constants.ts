@@ -8,11 +8,12 @@ import ts from 'typescript';
 import { ROOT } from '../../support/project-root.ts';
 
 /** The product's TypeScript files, relative to the root and with forward slashes. */
-export const SOURCE_FILES: readonly string[] = ['src', 'sql', 'storage', 'cluster'].flatMap((dir) =>
-  fs
-    .readdirSync(path.join(ROOT, dir), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts'))
-    .map((name) => `${dir}/${name.replaceAll(path.sep, '/')}`),
+export const SOURCE_FILES: readonly string[] = ['base', 'src', 'sql', 'storage', 'cluster'].flatMap(
+  (dir) =>
+    fs
+      .readdirSync(path.join(ROOT, dir), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.ts'))
+      .map((name) => `${dir}/${name.replaceAll(path.sep, '/')}`),
 );
 
 type Scope = ReadonlyMap<string, ts.Expression>;

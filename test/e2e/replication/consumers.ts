@@ -16,7 +16,7 @@ import {
 } from 'pg-logical-replication';
 import { expect, it } from 'vitest';
 import { findProgram, runProgram } from '../../../bench/peers/programs.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { withDeadline } from '../../support/process-cluster.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import { wantsProgram } from '../../support/real-postgres.ts';

@@ -1,6 +1,6 @@
 /** Stops an initial copy from PostgreSQL at a known row, so that a test can kill either side at that point. */
 import { expect } from 'vitest';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { Link } from './link.ts';
 import type { Servers } from './servers.ts';
 

@@ -3,7 +3,7 @@
  * act just before one of its queries. replication.test.ts runs these tests in order, on one migration.
  */
 import { beforeAll, expect, it, vi } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { Queries, Session } from '../../../src/bin/commands/migrate/server.ts';
 import { quorate, runCommandLine } from '../../support/command-line.ts';
 import type { Database, Servers } from './servers.ts';

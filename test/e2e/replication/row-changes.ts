@@ -1,7 +1,7 @@
 /** Tests how updates, deletes and truncations find and change rows on a subscriber. replication.test.ts runs them. */
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import { Link, mainDirections } from './link.ts';
 import type { Servers } from './servers.ts';

@@ -5,7 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { ProcessCluster, until } from '../../support/process-cluster.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import { RealPostgres, SUPERUSER } from '../../support/real-postgres.ts';

@@ -1,8 +1,8 @@
 /** Fuzzer for the files of a backup, plain and encrypted. The real writer makes them, and one is then changed. */
 import { deepStrictEqual, ok } from 'node:assert';
-import { must } from '../../../src/base/assert.ts';
-import type { Random } from '../../../src/base/env/env.ts';
-import { BackupError } from '../../../src/base/kv/backups.ts';
+import { must } from '../../../base/assert.ts';
+import type { Random } from '../../../base/env/env.ts';
+import { BackupError } from '../../../base/kv/backups.ts';
 import { listChains } from '../../../storage/backup/chains.ts';
 import { FileCipher, sha256 } from '../../../storage/backup/encryption.ts';
 import { listIntervals } from '../../../storage/backup/listing.ts';

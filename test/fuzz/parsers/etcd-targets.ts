@@ -16,8 +16,8 @@ import {
   GRPC_PREFIX_BYTES,
   ProtobufEncoder,
 } from '../../../src/app/etcd/messages/protobuf-encoder.ts';
-import type { Random } from '../../../src/base/env/env.ts';
-import type { SocketHandlers, StreamSocket } from '../../../src/base/env/sockets.ts';
+import type { Random } from '../../../base/env/env.ts';
+import type { SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts';
 import { WireServer } from '../../support/etcd-wire.ts';
 import { mutateBytes, mutateText, pick } from './mutate.ts';
 import type { Target } from './target.ts';

@@ -1,5 +1,5 @@
 /** Fuzzer for the files that `quorate import` reads: delimited text, JSON Lines and workbooks. */
-import type { Random } from '../../../src/base/env/env.ts';
+import type { Random } from '../../../base/env/env.ts';
 import { ImportError } from '../../../src/app/import/import-error.ts';
 import { importFile } from '../../../src/app/import/import-file.ts';
 import { ProgressLine } from '../../../src/app/import/progress-line.ts';

@@ -1,5 +1,5 @@
 /** Random mutations of valid input, chosen to find crashes, deep recursion and quadratic loops in a parser. */
-import type { Random } from '../../../src/base/env/env.ts';
+import type { Random } from '../../../base/env/env.ts';
 
 const EXTREMES = [
   ...'0 -1 1 255 256 32767 32768 65536 2147483647 2147483648 -2147483648 4294967296'.split(' '),

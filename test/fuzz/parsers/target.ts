@@ -1,6 +1,6 @@
 /** The interface of a parser fuzzer, and the server to which the fuzzers send their input. */
 import { WireClient } from '../../../src/app/client/wire-client.ts';
-import type { Random } from '../../../src/base/env/env.ts';
+import type { Random } from '../../../base/env/env.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 

@@ -2,7 +2,7 @@
  * A story is a generated test scenario: a random schema, a series of statements on it, and queries that show the final
  * state.
  */
-import type { Random } from '../../../src/base/env/env.ts';
+import type { Random } from '../../../base/env/env.ts';
 
 /** All statements of a story run in one session, with the empty schema `f` as the search path. Any of them may fail. */
 export interface Story {

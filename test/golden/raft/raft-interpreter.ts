@@ -7,8 +7,8 @@
 import type { Message } from '../../../cluster/raft/messages.ts';
 import type { Command, Interpreter } from '../../support/goldenscript.ts';
 import { formatMessage, RaftCluster, leaderSuffix } from '../../../src/app/sim/raft-cluster.ts';
-import { nodeId } from '../../../src/base/ids.ts';
-import type { Random } from '../../../src/base/env/env.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { Random } from '../../../base/env/env.ts';
 
 const ELECTION_TICKS = 5;
 /** `stabilize` fails after this many rounds, because the nodes would otherwise exchange messages forever. */

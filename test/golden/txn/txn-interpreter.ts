@@ -24,8 +24,8 @@
 import type { Command, Interpreter, ScriptOptions } from '../../support/goldenscript.ts';
 import { TxnTrace } from '../../support/txn-trace.ts';
 import { nameTimestamps } from '../../support/txn-format.ts';
-import { must } from '../../../src/base/assert.ts';
-import { nodeId } from '../../../src/base/ids.ts';
+import { must } from '../../../base/assert.ts';
+import { nodeId } from '../../../base/ids.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../sql/session/session-api.ts';

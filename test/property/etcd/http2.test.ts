@@ -10,7 +10,7 @@ import { ERROR_CODE, FLAG, FRAME, PREFACE } from '../../../src/app/etcd/http2/fr
 import type { HeaderField } from '../../../src/app/etcd/http2/hpack.ts';
 import { HpackDecoder, encodeHeaders } from '../../../src/app/etcd/http2/hpack.ts';
 import { Http2Connection, STREAMS_MAX } from '../../../src/app/etcd/http2/http2-connection.ts';
-import type { StreamSocket } from '../../../src/base/env/sockets.ts';
+import type { StreamSocket } from '../../../base/env/sockets.ts';
 
 const REQUEST = encodeHeaders({ ':method': 'POST', ':scheme': 'http', ':path': '/' });
 

@@ -7,13 +7,13 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../src/base/maybe-promise.ts';
-import type { CacheAllowance } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, pointSpan } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { CacheAllowance } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, pointSpan } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import type { Head } from '../../../storage/mvcc/cache/head-cache.ts';
 import { HeadCache } from '../../../storage/mvcc/cache/head-cache.ts';

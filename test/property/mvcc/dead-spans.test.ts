@@ -5,12 +5,12 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bulkSizes } from '../../../src/base/bulk-sizes.ts';
-import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, spanContains } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX, TS_ZERO } from '../../../src/base/timestamp.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';

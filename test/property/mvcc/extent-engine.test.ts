@@ -3,11 +3,11 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
-import { makeAttemptId, nodeId } from '../../../src/base/ids.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { keyAfter } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
+import { makeAttemptId, nodeId } from '../../../base/ids.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { ChunkWrites, encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import type { EngineCursor } from '../../../storage/engine/engine.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';

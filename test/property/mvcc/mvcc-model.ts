@@ -1,8 +1,8 @@
 /** A naive reference model of the MVCC store: a list of versions that is searched linearly. */
-import type { AttemptId } from '../../../src/base/ids.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { spanContains } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import type { AttemptId } from '../../../base/ids.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 export interface ModelVersion {
   readonly key: Key;

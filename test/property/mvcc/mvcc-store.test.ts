@@ -5,11 +5,11 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
-import { unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, pointSpan } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
+import { unpacked } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, pointSpan } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { encodeChunk } from '../../../storage/codec/write-chunk.ts';
 import { stagedKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';

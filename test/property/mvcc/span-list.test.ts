@@ -1,7 +1,7 @@
 /** Compares `SpanList` with a sorted array, using enough items to fill several blocks. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Key, Span } from '../../../src/base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import { SpanList } from '../../../storage/mvcc/span-list.ts';
 
 const PLACES = 1200;

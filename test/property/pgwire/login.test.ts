@@ -6,7 +6,7 @@ import crypto from 'node:crypto';
 import fc from 'fast-check';
 import { serialize } from 'pg-protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run } from '../../../src/base/steps.ts';
+import { run } from '../../../base/steps.ts';
 import { parseHba } from '../../../src/app/pgwire/login/hba-file.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { verifierOf } from '../../../sql/objects/role/passwords.ts';

@@ -11,10 +11,10 @@ import { isStaying, rangesOf } from '../../../cluster/placement/planner/cluster-
 import { ARRIVALS_MAX, STEPS_MAX } from '../../../cluster/placement/planner/plan.ts';
 import { nextSteps } from '../../../cluster/placement/planner/planner.ts';
 import { firstReplicas } from '../../../cluster/protocol/range-descriptor.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import { nodeId, rangeId } from '../../../src/base/ids.ts';
-import { key } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { nodeId, rangeId } from '../../../base/ids.ts';
+import { key } from '../../../base/span.ts';
 
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };
 const SEED = { seed: 27, numRuns: 150 };

@@ -5,10 +5,10 @@ import { KeySamples } from '../../../cluster/placement/key-samples.ts';
 import type { Contents, Traffic } from '../../../cluster/placement/split-choice.ts';
 import { cutBefore, evenCuts } from '../../../cluster/placement/split-choice.ts';
 import { SplitDecider } from '../../../cluster/placement/split-decider.ts';
-import { must } from '../../../src/base/assert.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../src/base/span.ts';
-import { ROW_END, indexPrefix } from '../../../src/base/kv/keyspace.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../base/span.ts';
+import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };

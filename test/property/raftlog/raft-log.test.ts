@@ -3,16 +3,16 @@
  * write may be recovered partially.
  */
 import { describe, expect, it } from 'vitest';
-import type { RangeId } from '../../../src/base/ids.ts';
-import { rangeId } from '../../../src/base/ids.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Random } from '../../../src/base/env/env.ts';
+import type { RangeId } from '../../../base/ids.ts';
+import { rangeId } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Random } from '../../../base/env/env.ts';
 import type { LogAppend, LogOptions } from '../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../storage/raftlog/raft-log-store.ts';
 import { LogCorruption } from '../../../storage/raftlog/recovery.ts';
 import { SEGMENT_HEADER_BYTES } from '../../../storage/raftlog/segment-header.ts';
 import { SimDisk } from '../../../src/app/sim/disk.ts';
-import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
+import { nodeClock } from '../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../src/app/sim/world.ts';
 
 const OPTIONS: Partial<LogOptions> = { segmentBytes: 2048, segmentsMax: 3 };

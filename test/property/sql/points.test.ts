@@ -4,7 +4,7 @@ import type { Session } from '../../../sql/session/session-api.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { Planner } from '../../../sql/plan/planner.ts';
 import type { Plan, PlanRequest } from '../../../sql/plan/statement-planner.ts';
-import type { Work } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LockStrength } from '../../../src/base/kv/lock-strength.ts';
-import { excludes, includes } from '../../../src/base/kv/lock-strength.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes, includes } from '../../../base/kv/lock-strength.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';

@@ -4,8 +4,8 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
-import { run } from '../../../src/base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import { run } from '../../../base/steps.ts';
 import { FOLD_CONTEXT } from '../../../sql/compile/fold-context.ts';
 import type { ExecPorts, Operator } from '../../../sql/exec/operator.ts';
 import { Yielder, drain, visitRows } from '../../../sql/exec/operator.ts';

@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
 

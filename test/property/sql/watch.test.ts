@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { NodeMemory } from '../../../sql/exec/node-memory.ts';
 import type { SqlError } from '../../../sql/errors/sql-error.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { settle } from '../../support/manual-scheduler.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';

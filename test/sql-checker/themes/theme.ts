@@ -3,8 +3,8 @@
  * the same in Quorate and in PostgreSQL. It must not show a value drawn from a sequence or a clock, which the oracle
  * draws differently, nor depend on the order in which a statement visits rows.
  */
-import type { Random } from '../../../src/base/env/env.ts';
-import { must } from '../../../src/base/assert.ts';
+import type { Random } from '../../../base/env/env.ts';
+import { must } from '../../../base/assert.ts';
 import type { Fixture, Statement } from '../script.ts';
 
 /** The random choices of one round. */

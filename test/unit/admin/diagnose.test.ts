@@ -11,7 +11,7 @@ import type {
   RecentStatus,
 } from '../../../src/app/admin/status.ts';
 import { clusterMetricsOf } from '../../../src/app/console/cluster-metrics.ts';
-import { DurationHistogram } from '../../../src/base/duration-histogram.ts';
+import { DurationHistogram } from '../../../base/duration-histogram.ts';
 
 const HOSTS = ['a', 'b', 'c'];
 

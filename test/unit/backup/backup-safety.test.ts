@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { NodeMemory } from '../../../sql/exec/node-memory.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { MemoryStores } from '../../../src/app/sim/memory-stores.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import { memoryBackups } from '../../support/memory-backups.ts';
 import { START_UNIX_MS, linesOf, makeHarness, virtualEnv } from '../../support/sql-harness.ts';
 

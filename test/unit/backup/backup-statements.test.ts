@@ -3,10 +3,10 @@ import fs from 'node:fs';
 import { brotliDecompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { MemoryStores } from '../../../src/app/sim/memory-stores.ts';
-import { must } from '../../../src/base/assert.ts';
-import { TABLES_SPAN, indexPrefix } from '../../../src/base/kv/keyspace.ts';
-import { allOf, unpacked } from '../../../src/base/packed-rows.ts';
-import type { Key } from '../../../src/base/span.ts';
+import { must } from '../../../base/assert.ts';
+import { TABLES_SPAN, indexPrefix } from '../../../base/kv/keyspace.ts';
+import { allOf, unpacked } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
 import { linesOf, makeHarness } from '../../support/sql-harness.ts';
 
 const { signal } = new AbortController();

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Cancellation, cancellationOf } from '../../../src/base/cancellation.ts';
+import { Cancellation, cancellationOf } from '../../../base/cancellation.ts';
 
 describe('cancellation', () => {
   it('notifies registered listeners once', () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ChurnMap } from '../../../src/base/collections/churn-map.ts';
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
 
 describe('ChurnMap', () => {
   it('behaves like a Map, however often its internal table is replaced', () => {

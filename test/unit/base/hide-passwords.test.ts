@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hidePasswords } from '../../../src/base/hide-passwords.ts';
+import { hidePasswords } from '../../../base/hide-passwords.ts';
 
 describe('hidePasswords', () => {
   it.each([

@@ -2,13 +2,7 @@
 import net from 'node:net';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  formatIp,
-  isInRange,
-  isLoopback,
-  parseIp,
-  parseRange,
-} from '../../../src/base/ip-address.ts';
+import { formatIp, isInRange, isLoopback, parseIp, parseRange } from '../../../base/ip-address.ts';
 
 const contains = (range: string, address: string): boolean =>
   isInRange(parseIp(address)!, parseRange(range)!);

@@ -1,7 +1,7 @@
 /** Checks that `LongWork` yields once its time slice is used up, and not earlier. */
 import { expect, it } from 'vitest';
-import { run } from '../../../src/base/steps.ts';
-import { LongWork } from '../../../src/base/long-work.ts';
+import { run } from '../../../base/steps.ts';
+import { LongWork } from '../../../base/long-work.ts';
 
 it('yields to the event loop after a few milliseconds', async () => {
   let now = 1000;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { shapeOf } from '../../../sql/parser/statement-shape.ts';
-import { shortenStatement } from '../../../src/base/shorten-statement.ts';
+import { shortenStatement } from '../../../base/shorten-statement.ts';
 
 const many = (item: (i: number) => string, separator = ', '): string =>
   Array.from({ length: 40 }, (_, i) => item(i)).join(separator);

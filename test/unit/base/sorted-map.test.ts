@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { SortedMap, entryAt, moveNext } from '../../../src/base/collections/sorted-map.ts';
-import type { SortedMapState } from '../../../src/base/collections/sorted-map.ts';
+import { SortedMap, entryAt, moveNext } from '../../../base/collections/sorted-map.ts';
+import type { SortedMapState } from '../../../base/collections/sorted-map.ts';
 
 function entriesOf(state: SortedMapState<number>): (readonly [string, number])[] {
   const entries = [];

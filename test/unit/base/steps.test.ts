@@ -3,9 +3,9 @@
  * is thrown at the point of the wait.
  */
 import { describe, expect, it } from 'vitest';
-import type { MaybePromise } from '../../../src/base/maybe-promise.ts';
-import type { Steps } from '../../../src/base/steps.ts';
-import { run, wait } from '../../../src/base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
 
 function* sum(values: readonly MaybePromise<number>[]): Steps<number> {
   let total = 0;

@@ -5,7 +5,7 @@ import { connectSession } from '../../../bench/driver/session.ts';
 import { checkApplication } from '../../../bench/workloads/applications/application.ts';
 import { SHOP } from '../../../bench/workloads/applications/shop.ts';
 import { WEBAPP } from '../../../bench/workloads/applications/webapp.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 

@@ -3,7 +3,7 @@
  * one does not affect the others.
  */
 import { describe, expect, it } from 'vitest';
-import { QuorateError } from '../../../src/base/errors.ts';
+import { QuorateError } from '../../../base/errors.ts';
 import { ANALYTICS_GROUPS } from '../../../bench/targets/analytics-targets.ts';
 import { APPLICATION_GROUPS } from '../../../bench/targets/application-targets.ts';
 import { REPORT_INTERFERENCE_GROUP } from '../../../bench/targets/report-interference-targets.ts';

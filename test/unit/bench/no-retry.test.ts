@@ -5,7 +5,7 @@ import { PatternRun } from '../../../bench/no-retry/pattern.ts';
 import { PATTERNS } from '../../../bench/no-retry/all-patterns.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';
 import { formatPattern } from '../../../bench/no-retry/report.ts';
-import { must } from '../../../src/base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Cluster } from '../../../src/testing/index.ts';
 import { createCluster } from '../../../src/testing/index.ts';
 

@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { readCertificates } from '../../../src/base/env/node/net/certificate-files.ts';
+import { readCertificates } from '../../../base/env/node/net/certificate-files.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 let dir = '';

@@ -1,7 +1,7 @@
 /** Tests what `quorate node` reports when a membership change makes no progress. */
 import { expect, it, vi } from 'vitest';
-import { rangeId } from '../../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
+import { rangeId } from '../../../base/ids.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import { MemberSql } from '../../../src/bin/commands/member-sql.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 import { Connector } from '../../../src/bin/commands/connect/connector.ts';

@@ -11,8 +11,8 @@ import {
   issueAuthority,
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
-import type { HttpServer } from '../../../src/base/env/node/net/http-server.ts';
-import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
+import type { HttpServer } from '../../../base/env/node/net/http-server.ts';
+import { serveHttp } from '../../../base/env/node/net/http-server.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 const life = { nowMs: Date.now(), days: 9 };

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { PublisherClient } from '../../../src/app/client/publisher/publisher-client.ts';
-import type { Dialer, DialHandlers } from '../../../src/base/env/dialer.ts';
-import type { PublisherConnection } from '../../../src/base/publishers.ts';
+import type { Dialer, DialHandlers } from '../../../base/env/dialer.ts';
+import type { PublisherConnection } from '../../../base/publishers.ts';
 import { VirtualTime } from '../../support/sql-harness.ts';
 
 function message(type: string, body: string | Buffer = ''): Buffer {

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import { bootstrapMembership } from '../../../cluster/membership/membership-record.ts';
-import { nodeId } from '../../../src/base/ids.ts';
+import { nodeId } from '../../../base/ids.ts';
 
 const [B, C] = [nodeId(2), nodeId(3)];
 const VERSION_3 = { knowsRosters: true };

@@ -7,10 +7,10 @@ import { bootstrapMembership } from '../../../cluster/membership/membership-reco
 import { firstReplicas } from '../../../cluster/protocol/range-descriptor.ts';
 import type { Survey, SurveyedReplica } from '../../../cluster/recover/plan.ts';
 import { planRecovery } from '../../../cluster/recover/plan.ts';
-import { nodeId, rangeId } from '../../../src/base/ids.ts';
-import type { Key } from '../../../src/base/span.ts';
-import { KEY_MAX } from '../../../src/base/span.ts';
-import { TS_ZERO } from '../../../src/base/timestamp.ts';
+import { nodeId, rangeId } from '../../../base/ids.ts';
+import type { Key } from '../../../base/span.ts';
+import { KEY_MAX } from '../../../base/span.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 
 const ROSTER = bootstrapMembership([1, 2, 3, 4, 5].map((id) => ({ id, host: 'h', peerPort: id })));
 

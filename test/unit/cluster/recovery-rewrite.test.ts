@@ -11,11 +11,11 @@ import { encodeCommand } from '../../../cluster/replica/command.ts';
 import { NO_LOCKS } from '../../../cluster/replica/transferred-locks.ts';
 import { RangeState } from '../../../cluster/replica/range-state.ts';
 import { rangesIn, stateBlob } from '../../../cluster/store/local-blobs.ts';
-import { makeAttemptId, nodeId, rangeId } from '../../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../src/base/span.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../src/base/timestamp.ts';
-import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 import { MemEngine } from '../../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 

@@ -5,11 +5,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import {
-  driveCacheFlush,
-  syncDirectoryNow,
-} from '../../../src/base/env/node/disk/directory-sync.ts';
-import { NodeDisk } from '../../../src/base/env/node/disk/node-disk.ts';
+import { driveCacheFlush, syncDirectoryNow } from '../../../base/env/node/disk/directory-sync.ts';
+import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../storage/engine/level-engine.ts';
 
 let dir = '';

@@ -1,7 +1,7 @@
 /** Tests `LongestPauses`, which reports the longest garbage collection pause between any earlier time and now. */
 import { describe, expect, it } from 'vitest';
-import { LongestPauses } from '../../../src/base/env/node/heap/gc-pauses.ts';
-import type { GcPause } from '../../../src/base/env/node/heap/gc-pauses.ts';
+import { LongestPauses } from '../../../base/env/node/heap/gc-pauses.ts';
+import type { GcPause } from '../../../base/env/node/heap/gc-pauses.ts';
 
 /** Returns pauses of the given lengths that end one second apart. */
 function pausesOf(lengths: readonly number[]): GcPause[] {

@@ -11,10 +11,10 @@ import {
   issueAuthority,
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
-import type { HttpHandler } from '../../../src/base/env/http.ts';
-import type { HttpServer, HttpServerOptions } from '../../../src/base/env/node/net/http-server.ts';
-import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
-import { RefusalLog } from '../../../src/base/env/node/net/refusal-log.ts';
+import type { HttpHandler } from '../../../base/env/http.ts';
+import type { HttpServer, HttpServerOptions } from '../../../base/env/node/net/http-server.ts';
+import { serveHttp } from '../../../base/env/node/net/http-server.ts';
+import { RefusalLog } from '../../../base/env/node/net/refusal-log.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 import { httpRequest } from '../../support/http-client.ts';
 

@@ -10,7 +10,7 @@ import {
   issueForClient,
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
-import { NodeCertificates } from '../../../src/base/env/node/net/node-certificates.ts';
+import { NodeCertificates } from '../../../base/env/node/net/node-certificates.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 
 const NOW = Date.UTC(2026, 11, 24, 12);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { bootClock, fineWallClock, nodeClock } from '../../../src/base/env/node/node-clock.ts';
+import { bootClock, fineWallClock, nodeClock } from '../../../base/env/node/node-clock.ts';
 
 /** Returns a fake machine whose wall clock is its uptime plus `aheadMs`, rounded down to milliseconds. */
 function machine(aheadMs: number) {

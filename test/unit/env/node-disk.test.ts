@@ -5,7 +5,7 @@ import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { NodeDisk } from '../../../src/base/env/node/disk/node-disk.ts';
+import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 
 let dir = '';
 

@@ -1,6 +1,6 @@
 /** Tests when the young generation is collected early. */
 import { expect, it } from 'vitest';
-import { nurseryPolicy } from '../../../src/base/env/node/heap/nursery.ts';
+import { nurseryPolicy } from '../../../base/env/node/heap/nursery.ts';
 import { VirtualTime } from '../../support/sql-harness.ts';
 
 it('forces one collection for a series of statements that retain rows', () => {

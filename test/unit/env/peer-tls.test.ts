@@ -6,15 +6,15 @@ import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { nodeId } from '../../../src/base/ids.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { IssuedPair } from '../../../src/app/host/certificates/issue-certificate.ts';
 import {
   issueAuthority,
   issueForClient,
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
-import type { PeerCertificates } from '../../../src/base/env/node/peers/peer-tls.ts';
+import type { PeerCertificates } from '../../../base/env/node/peers/peer-tls.ts';
 import type { Endpoint } from '../../support/tcp-endpoints.ts';
 import { freePort } from '../../support/free-ports.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';

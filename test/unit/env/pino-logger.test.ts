@@ -3,8 +3,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Counters } from '../../../src/base/counters.ts';
-import { pinoLogger } from '../../../src/base/env/node/pino-logger.ts';
+import { Counters } from '../../../base/counters.ts';
+import { pinoLogger } from '../../../base/env/node/pino-logger.ts';
 
 let dir = '';
 

@@ -1,7 +1,7 @@
 /** Checks that `sleep` behaves the same on the real event loop and in the simulator. */
 import { describe, expect, it } from 'vitest';
-import type { Scheduler } from '../../../src/base/env/env.ts';
-import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
+import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../src/app/sim/world.ts';
 
 interface Bench {

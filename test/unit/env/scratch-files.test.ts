@@ -3,7 +3,7 @@ import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { NodeScratchFiles } from '../../../src/base/env/node/disk/scratch-files.ts';
+import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
 
 describe('scratch files', () => {
   let directory = '';

@@ -1,7 +1,7 @@
 /** Tests accepted sockets that share one read buffer, over real connections on the loopback interface. */
 import net from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { SERVER_OPTIONS, withSharedReads } from '../../../src/base/env/node/net/shared-reads.ts';
+import { SERVER_OPTIONS, withSharedReads } from '../../../base/env/node/net/shared-reads.ts';
 
 const HOST = '127.0.0.1';
 const HIGH_WATER_BYTES = 256 * 1024;

@@ -1,6 +1,6 @@
 /** Tests the cache of password hashes and its expiry. */
 import { expect, it } from 'vitest';
-import { PasswordStretcher } from '../../../src/base/env/node/stretch-password.ts';
+import { PasswordStretcher } from '../../../base/env/node/stretch-password.ts';
 
 it("caches a password's hash for one minute", async () => {
   let nowMs = 0;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SyncMode } from '../../../src/base/env/node/disk/sync-mode.ts';
+import { SyncMode } from '../../../base/env/node/disk/sync-mode.ts';
 
 /** A fake event loop whose busy and idle times the test controls. */
 class Loop {

@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import net from 'node:net';
 import pg from 'pg';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { NodeId } from '../../../src/base/ids.ts';
-import { nodeId } from '../../../src/base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { nodeId } from '../../../base/ids.ts';
 import { httpRequest } from '../../support/http-client.ts';
 import type { Endpoint } from '../../support/tcp-endpoints.ts';
 import { freePort } from '../../support/free-ports.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';
-import type { JoinRequest } from '../../../src/base/env/node/peers/join-protocol.ts';
-import { requestJoin } from '../../../src/base/env/node/peers/join-protocol.ts';
+import type { JoinRequest } from '../../../base/env/node/peers/join-protocol.ts';
+import { requestJoin } from '../../../base/env/node/peers/join-protocol.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);

@@ -6,8 +6,8 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { afterEach, expect, it, vi } from 'vitest';
-import type { Listener, StreamSocket } from '../../../src/base/env/sockets.ts';
-import { clientSockets } from '../../../src/base/env/node/net/tcp-sockets.ts';
+import type { Listener, StreamSocket } from '../../../base/env/sockets.ts';
+import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
 
 const HOST = '127.0.0.1';
 const listeners: Listener[] = [];

@@ -5,7 +5,7 @@ import { ResponseMemory } from '../../../sql/coord/keys/response-memory.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { EtcdCall, ResponseStream, WatchResponse } from '../../../src/app/etcd/etcd-api.ts';
 import { EtcdError } from '../../../src/app/etcd/etcd-error.ts';
-import { KvError } from '../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { GrpcClient } from '../../support/etcd-wire.ts';
 import { WireServer, grpcFrame } from '../../support/etcd-wire.ts';
 import { until } from '../../support/process-cluster.ts';

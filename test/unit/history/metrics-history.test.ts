@@ -9,7 +9,7 @@ import { RingFile } from '../../../src/app/history/ring-file.ts';
 import { perSecond } from '../../../src/app/history/sample.ts';
 import { SimDisk } from '../../../src/app/sim/disk.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../src/app/sim/world.ts';
-import { DurationHistogram } from '../../../src/base/duration-histogram.ts';
+import { DurationHistogram } from '../../../base/duration-histogram.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { NodeBackupPorts } from '../../../src/app/host/stores/node-backup-ports.ts';
-import type { ObjectStore } from '../../../src/base/env/object-store.ts';
+import type { ObjectStore } from '../../../base/env/object-store.ts';
 import {
   NEVER,
   namesIn,

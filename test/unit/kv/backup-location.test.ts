@@ -1,6 +1,6 @@
 /** Tests which backup locations a statement may name. */
 import { expect, it } from 'vitest';
-import { parseBackupLocation } from '../../../src/base/kv/backup-location.ts';
+import { parseBackupLocation } from '../../../base/kv/backup-location.ts';
 
 it.each([
   ['file:nightly', 'file:nightly'],

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Key } from '../../../src/base/span.ts';
-import { key } from '../../../src/base/span.ts';
+import type { Key } from '../../../base/span.ts';
+import { key } from '../../../base/span.ts';
 import {
   ROW_END,
   fenceKey,
   indexPrefix,
   isFenceKey,
   tablePrefix,
-} from '../../../src/base/kv/keyspace.ts';
+} from '../../../base/kv/keyspace.ts';
 
 const id = fc.integer({ min: 1, max: 2 ** 40 });
 const columns = fc.string({

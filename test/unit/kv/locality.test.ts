@@ -1,6 +1,6 @@
 /** Tests the parsing of node localities, and which nodes a locality constraint matches. */
 import { expect, it } from 'vitest';
-import { isWithin, readLocality } from '../../../src/base/kv/locality.ts';
+import { isWithin, readLocality } from '../../../base/kv/locality.ts';
 
 it('is a list of labels from the largest scope to the smallest', () => {
   expect(readLocality('region=eu')).toEqual({ locality: 'region=eu' });

@@ -1,7 +1,7 @@
 /** Tests a node's metrics in the Prometheus text format. */
 import { expect, it } from 'vitest';
 import type { NodeStatus } from '../../../src/app/admin/status.ts';
-import { Counters } from '../../../src/base/counters.ts';
+import { Counters } from '../../../base/counters.ts';
 import { metricsOf } from '../../../src/app/node/metrics.ts';
 
 const range = {

@@ -6,9 +6,9 @@ import {
   issueAuthority,
   issueForNode,
 } from '../../../src/app/host/certificates/issue-certificate.ts';
-import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
-import { serveHttp } from '../../../src/base/env/node/net/http-server.ts';
-import { PasswordStretcher } from '../../../src/base/env/node/stretch-password.ts';
+import { nodeClock } from '../../../base/env/node/node-clock.ts';
+import { serveHttp } from '../../../base/env/node/net/http-server.ts';
+import { PasswordStretcher } from '../../../base/env/node/stretch-password.ts';
 import type { PagePorts } from '../../../src/app/node/node-pages.ts';
 import { NodePages } from '../../../src/app/node/node-pages.ts';
 import { logInToMonitor } from '../../../src/app/pgwire/login/password-login.ts';

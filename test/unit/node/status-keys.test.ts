@@ -1,13 +1,13 @@
 /** Checks that the range bounds in `/status` contain no user data. */
 import { expect, it } from 'vitest';
-import type { Key } from '../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../src/base/span.ts';
+import type { Key } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import {
   ADVISORY_LOCKS_SPAN,
   indexPrefix,
   tablePrefix,
   withoutValues,
-} from '../../../src/base/kv/keyspace.ts';
+} from '../../../base/kv/keyspace.ts';
 
 it('strips column values and advisory lock names from keys', () => {
   const index = indexPrefix(70_000, 2);

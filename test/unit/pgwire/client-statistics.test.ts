@@ -1,7 +1,7 @@
 /** Tests the counts of errors by class, and the list of recent errors. */
 import { expect, it } from 'vitest';
 import { ClientStatistics } from '../../../src/app/pgwire/client-statistics.ts';
-import { Counters } from '../../../src/base/counters.ts';
+import { Counters } from '../../../base/counters.ts';
 
 const ANN = { user: 'ann', database: 'shop' };
 

@@ -4,11 +4,11 @@
  */
 import { serialize } from 'pg-protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Counters } from '../../../src/base/counters.ts';
-import { nodeClock } from '../../../src/base/env/node/node-clock.ts';
-import { nodeRandom } from '../../../src/base/env/node/node-random.ts';
-import { nodeScheduler } from '../../../src/base/env/node/node-scheduler.ts';
-import type { SocketHandlers, StreamSocket } from '../../../src/base/env/sockets.ts';
+import { Counters } from '../../../base/counters.ts';
+import { nodeClock } from '../../../base/env/node/node-clock.ts';
+import { nodeRandom } from '../../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
+import type { SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlServer } from '../../../src/app/pgwire/server.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 import { Planner } from '../../../sql/plan/planner.ts';

@@ -3,7 +3,7 @@
  * step.
  */
 import { describe, expect, it } from 'vitest';
-import type { Work } from '../../../src/base/work.ts';
+import type { Work } from '../../../base/work.ts';
 import { BackendEncoder } from '../../../src/app/pgwire/backend-encoder.ts';
 import { RowEncoder } from '../../../src/app/pgwire/row-encoder.ts';
 import { FOLD_CONTEXT } from '../../../sql/compile/fold-context.ts';

@@ -1,7 +1,7 @@
 /** Checks that the fast paths for rows in binary format write the same bytes as the general encoder. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteWriter } from '../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import { BackendEncoder } from '../../../src/app/pgwire/backend-encoder.ts';
 import { RowEncoder } from '../../../src/app/pgwire/row-encoder.ts';
 import { encodeBinary } from '../../../sql/types/binary-format.ts';

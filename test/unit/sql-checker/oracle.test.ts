@@ -1,7 +1,7 @@
 /** The SQL checker's verdicts on histories that are written by hand, and the validity of its moves. */
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/app/sim/world.ts';
-import { Counters } from '../../../src/base/counters.ts';
+import { Counters } from '../../../base/counters.ts';
 import type { Reply } from '../../sql-checker/connection.ts';
 import { isSuccess } from '../../sql-checker/connection.ts';
 import { THEMES } from '../../sql-checker/generator.ts';

@@ -1,6 +1,6 @@
 /** Checks the requests that `row_revision` makes, and its cluster version. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { SINCE } from '../../../src/base/version.ts';
+import { SINCE } from '../../../base/version.ts';
 import { LocalTxn } from '../../support/local-kv-txn.ts';
 import { linesOf, makeHarness } from '../../support/sql-harness.ts';
 

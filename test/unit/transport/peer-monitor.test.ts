@@ -1,8 +1,8 @@
 /** Tests when a peer counts as up: it must be connected and recently heard from. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { PING_MS, PeerMonitor, SILENT_MS } from '../../../cluster/transport/peer-monitor.ts';
-import { nodeId } from '../../../src/base/ids.ts';
-import type { Env } from '../../../src/base/env/env.ts';
+import { nodeId } from '../../../base/ids.ts';
+import type { Env } from '../../../base/env/env.ts';
 
 const B = nodeId(2);
 let now = 0;

@@ -1,10 +1,10 @@
 /** Tests the transport's calls, one-way messages, frames and clock stamps over a simulated network. */
 import { describe, expect, it } from 'vitest';
-import { Cancellation } from '../../../src/base/cancellation.ts';
-import type { NodeId } from '../../../src/base/ids.ts';
-import { nodeId, rangeId } from '../../../src/base/ids.ts';
-import type { Timestamp } from '../../../src/base/timestamp.ts';
-import type { Network, NetworkHandlers } from '../../../src/base/env/env.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import { nodeId, rangeId } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Network, NetworkHandlers } from '../../../base/env/env.ts';
 import type { Handler } from '../../../cluster/transport/transport.ts';
 import { Transport, TransportError } from '../../../cluster/transport/transport.ts';
 import { SimSwitch } from '../../../src/app/sim/switch.ts';

@@ -1,5 +1,5 @@
 /** The column actions of ALTER TABLE: ADD COLUMN, DROP COLUMN, SET and DROP NOT NULL, and ALTER TYPE. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { Address } from '../../../catalog/dependencies.ts';
 import { addressAt } from '../../../catalog/dependencies.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';

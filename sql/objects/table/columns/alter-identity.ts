@@ -2,7 +2,7 @@
  * The ALTER TABLE actions for the identity of an existing column: ADD GENERATED, SET GENERATED, sequence options and
  * DROP IDENTITY.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import { addressOf } from '../../../catalog/dependencies.ts';
 import type {
   ColumnDescriptor,

@@ -1,5 +1,5 @@
 /** Sets column defaults: a default expression, or the `nextval` of a sequence that the column owns. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../../../catalog/descriptors.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';

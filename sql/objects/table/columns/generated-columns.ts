@@ -1,5 +1,5 @@
 /** The rules for stored generated columns (GENERATED ALWAYS AS (...) STORED) in CREATE TABLE and ALTER TABLE. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor, ForeignKeyDescriptor } from '../../../catalog/descriptors.ts';
 import { generatedDetail, generatedFrom } from '../../../catalog/tables/generated.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';

@@ -1,5 +1,5 @@
 /** The columns of tables, views and composite types, and their defaults, as catalog objects. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { Address, Dependency, DependencyType } from '../../../catalog/dependencies.ts';
 import { addressAt, dependency } from '../../../catalog/dependencies.ts';
 import type {

@@ -1,6 +1,6 @@
 /** The constraint actions of ALTER TABLE: ADD, DROP, ALTER and VALIDATE CONSTRAINT. */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import { addressAt } from '../../../catalog/dependencies.ts';
 import { dropAll } from '../../../ddl/drop.ts';
 import { SqlError } from '../../../errors/sql-error.ts';

@@ -1,6 +1,6 @@
 /** Builds the index that implements an EXCLUDE constraint, for CREATE TABLE and ALTER TABLE ADD. */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type {
   IndexColumn,
   IndexDescriptor,

@@ -4,7 +4,7 @@
  * both tables a new version and a new schema fence in one transaction. After that, no node can write to either table
  * with a stale descriptor.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { Dependency } from '../../../catalog/dependencies.ts';
 import type {
   ConstraintTiming,

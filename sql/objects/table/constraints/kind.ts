@@ -2,8 +2,8 @@
  * The constraints of tables and domains as catalog objects. A key or exclusion constraint is stored in its index, and
  * that of a constraint trigger in the trigger.
  */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { Dependency } from '../../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../../catalog/dependencies.ts';
 import type {

@@ -1,5 +1,5 @@
 /** CREATE INDEX and CREATE SCHEMA. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { CreateIndex, CreateSchema } from '../../../parser/ast/ast-schema.ts';
 import { noteBuild } from './index-build.ts';
 import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';

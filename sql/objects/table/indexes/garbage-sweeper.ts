@@ -11,16 +11,16 @@
  * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked. The same
  * rule applies to the tables of a failed restore (unpublished-tables.ts). Its timer also drives `sweepSlots`.
  */
-import { must } from '../../../../src/base/assert.ts';
-import type { NodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { prefixSpan } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import type { KvClient, SessionTxn } from '../../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
-import { indexPrefix } from '../../../../src/base/kv/keyspace.ts';
-import type { DroppedSpan } from '../../../../src/base/kv/space-admin.ts';
-import { runTransaction } from '../../../../src/base/kv/run-transaction.ts';
+import { must } from '../../../../base/assert.ts';
+import type { NodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import { prefixSpan } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import type { KvClient, SessionTxn } from '../../../../base/kv/kv-client.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { indexPrefix } from '../../../../base/kv/keyspace.ts';
+import type { DroppedSpan } from '../../../../base/kv/space-admin.ts';
+import { runTransaction } from '../../../../base/kv/run-transaction.ts';
 import { GARBAGE_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';

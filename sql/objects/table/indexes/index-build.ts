@@ -9,16 +9,11 @@
  *
  * The leader drops an index only if its build key was unlocked at two checks a minute apart.
  */
-import type {
-  KvClient,
-  KvTxn,
-  LockOptions,
-  SessionTxn,
-} from '../../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
-import { runTransaction } from '../../../../src/base/kv/run-transaction.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
-import { run, wait } from '../../../../src/base/steps.ts';
+import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { runTransaction } from '../../../../base/kv/run-transaction.ts';
+import type { Steps } from '../../../../base/steps.ts';
+import { run, wait } from '../../../../base/steps.ts';
 import { CatalogCache } from '../../../catalog/store/catalog-cache.ts';
 import { BUILD_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage, encodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
@@ -31,7 +26,7 @@ import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { KINDS } from '../../all-kinds.ts';
 import { ObjectIds } from '../../../ddl/object-ids.ts';
 import { SchemaEditor } from '../../../ddl/schema-editor.ts';
-import type { Key } from '../../../../src/base/span.ts';
+import type { Key } from '../../../../base/span.ts';
 
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 50;

@@ -1,6 +1,6 @@
 /** Converts the column list and predicate of CREATE INDEX to the form that the catalog stores. */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { IndexColumn, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { nameOfElement, withCollateOutside } from '../../../catalog/tables/index-parts.ts';
 import { collationOf } from '../../../catalog/system/type-facts.ts';

@@ -2,7 +2,7 @@
  * Index access methods (the USING clause of CREATE INDEX): the restrictions that each method has in PostgreSQL, its
  * operator classes, and the kind of index that implements it here.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type {
   IndexColumn,
   IndexDescriptor,

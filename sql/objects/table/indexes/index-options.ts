@@ -1,5 +1,5 @@
 /** The index options of CREATE INDEX and of key constraints, and ADD CONSTRAINT ... USING INDEX. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { INDEX_COLUMNS_MAX } from '../../../catalog/tables/table-builder.ts';

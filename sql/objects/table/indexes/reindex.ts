@@ -2,7 +2,7 @@
  * REINDEX and CLUSTER. REINDEX rebuilds an index from the table's rows under a new id, ignoring the old entries. The
  * rows themselves are stored in primary key order, so the primary key needs no rebuild and CLUSTER moves no rows.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import { databaseWithOid } from '../../../catalog/roles/databases.ts';

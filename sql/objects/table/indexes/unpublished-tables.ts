@@ -8,11 +8,11 @@
  *
  * The loader keeps a key locked, as an index build does. The sweeper discards the tables once that lock is gone.
  */
-import type { KvClient, KvTxn, LockOptions } from '../../../../src/base/kv/kv-client.ts';
-import { runTransaction } from '../../../../src/base/kv/run-transaction.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { keyAfter } from '../../../../src/base/span.ts';
-import { run } from '../../../../src/base/steps.ts';
+import type { KvClient, KvTxn, LockOptions } from '../../../../base/kv/kv-client.ts';
+import { runTransaction } from '../../../../base/kv/run-transaction.ts';
+import type { Key } from '../../../../base/span.ts';
+import { keyAfter } from '../../../../base/span.ts';
+import { run } from '../../../../base/steps.ts';
 import { LOAD_SPAN, garbageKey } from '../../../catalog/store/catalog-keys.ts';
 import type { Garbage } from '../../../catalog/store/descriptor-codec.ts';
 import { encodeGarbage } from '../../../catalog/store/descriptor-codec.ts';

@@ -3,8 +3,8 @@
  * once, after all of its parents, based on the changes made to those parents. Indexes, foreign keys and triggers
  * propagate to partitions at the end of the statement (see inheritance-propagation.ts).
  */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import { childIdsOf, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';

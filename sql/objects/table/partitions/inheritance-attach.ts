@@ -1,6 +1,6 @@
 /** ATTACH and DETACH PARTITION, INHERIT and NO INHERIT, and ALTER INDEX ... ATTACH PARTITION. */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import {

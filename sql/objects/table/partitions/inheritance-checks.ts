@@ -2,7 +2,7 @@
  * CHECK constraints in an inheritance tree. A child merges all inherited and local definitions with the same name into
  * one constraint.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { CheckDescriptor } from '../../../catalog/descriptors.ts';
 import { isPartition } from '../../../catalog/partitions/inheritance-tree.ts';
 import { rejectWholeRow } from '../../../catalog/tables/own-references.ts';

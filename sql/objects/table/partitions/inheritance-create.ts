@@ -1,5 +1,5 @@
 /** CREATE TABLE with PARTITION BY, PARTITION OF or INHERITS. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { isPartition, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';

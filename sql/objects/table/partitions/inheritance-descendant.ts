@@ -3,7 +3,7 @@
  * to the child, or merged with the child's own. One that a parent loses is dropped, unless it is local to the child or
  * another parent still has it.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

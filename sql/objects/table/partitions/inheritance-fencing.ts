@@ -2,7 +2,7 @@
  * `fenced_by` in an inheritance or partition tree. The rows of a child are also rows of its parent, so every descendant
  * of a fenced table is fenced by the same lock. Each has its own copy of the parameter, which a direct write finds.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { FENCED_BY, fencedBy } from '../../../catalog/tables/fenced-by.ts';
 import { requireTokenUnlessEmpty } from '../../../ddl/fenced-tables.ts';

@@ -2,8 +2,8 @@
  * Creates and removes the links between parent and child tables. Both descriptors record a link, so both tables get a
  * new version when it is added or removed.
  */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { readDescendants } from '../../../catalog/partitions/inheritance-tree.ts';
 import type { Bound, Child, Inheritance } from '../../../catalog/partitions/inheritance.ts';

@@ -4,7 +4,7 @@
  * change one table without knowing about inheritance, and the descendants follow here in the same transaction. ALTER
  * TABLE propagates columns and changes to CHECK constraints itself (see inheritance-alter.ts).
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import {

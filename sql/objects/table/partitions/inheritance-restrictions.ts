@@ -1,5 +1,5 @@
 /** Rejects ALTER TABLE actions that would make a table inconsistent with its parents, children or partitions. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import {

@@ -2,7 +2,7 @@
  * Catalog data for partitioning and inheritance: the rows of `pg_inherits` and `pg_partitioned_table`, and the related
  * columns of `pg_class`, `pg_attribute` and `pg_constraint`.
  */
-import { must } from '../../../../src/base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -1,5 +1,5 @@
 /** The invariants of tables in an inheritance or partition tree, which apply whichever statement changed the table. */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -1,6 +1,6 @@
 /** Validates partition keys and partition bounds, and converts them to the form that the catalog stores. */
-import { must } from '../../../../src/base/assert.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import type { Bound, PartitionKey, RangeEnd } from '../../../catalog/partitions/inheritance.ts';
 import { keyOfColumn, nameOfElement } from '../../../catalog/tables/index-parts.ts';

@@ -3,7 +3,7 @@
  * called a part, which does the actual work. If a partition already has an equivalent index or key, that one is
  * attached instead.
  */
-import type { Steps } from '../../../../src/base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type {
   ForeignKeyDescriptor,
   IndexDescriptor,

@@ -1,6 +1,6 @@
 /** Format 1 of `wal2json`: one JSON object for each transaction. With `write-in-chunks`, it is split at each change. */
-import { ByteWriter } from '../../../../src/base/bytes.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { Row } from '../../../types/datum.ts';

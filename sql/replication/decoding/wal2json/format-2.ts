@@ -1,5 +1,5 @@
 /** Format 2 of `wal2json`: one JSON object for each change, and for the beginning and the end of a transaction. */
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { Row } from '../../../types/datum.ts';
 import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../lsn.ts';
 import type { PluginHost } from '../plugin.ts';

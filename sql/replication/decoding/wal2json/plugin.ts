@@ -1,5 +1,5 @@
 /** The `wal2json` plugin. It selects tables by name, and hands their changes to one of its two formats. */
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { fullName } from '../../../parser/names/relation-names.ts';
 import type { Plugin, PluginHost } from '../plugin.ts';
 import { publishWhole } from '../plugin.ts';

@@ -1,7 +1,7 @@
 /** Reads the arguments of `coord.watch`. Three of them accept several types, so that no call needs a cast. */
-import { must } from '../../../../src/base/assert.ts';
-import { KEY_MIN, type Key } from '../../../../src/base/span.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import { KEY_MIN, type Key } from '../../../../base/span.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { asRelation } from '../../../catalog/descriptors.ts';
 import type { RolePrivileges } from '../../../catalog/roles/role-privileges.ts';

@@ -2,11 +2,11 @@
  * `coord.watch`: a long poll for the changes of some tables. The call reads from the node's feed of those tables, and
  * not in the session's transaction, so it holds no snapshot and no locks while it waits.
  */
-import { must } from '../../../../src/base/assert.ts';
-import { publishedTimestamp } from '../../../../src/base/kv/run-transaction.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
-import { wait, type Steps } from '../../../../src/base/steps.ts';
-import { addMs, TS_ZERO, type Timestamp } from '../../../../src/base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import { publishedTimestamp } from '../../../../base/kv/run-transaction.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { wait, type Steps } from '../../../../base/steps.ts';
+import { addMs, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
 import type { RolePrivileges } from '../../../catalog/roles/role-privileges.ts';
 import type { WatchCursor } from '../../../coord/watch/watch-cursor.ts';
 import { cannotResume, tableDropped } from '../../../coord/watch/watch-errors.ts';

@@ -1,5 +1,5 @@
 /** Converts events to the result rows of `coord.watch`. Values become JSON as with `to_jsonb`. */
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { keyOrdinalsOf, type WatchEvent } from '../../../coord/watch/watch-event.ts';
 import { toJsonbFor, type ToJsonb } from '../../../functions/json/json-encode.ts';

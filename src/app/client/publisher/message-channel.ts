@@ -4,10 +4,10 @@
  */
 import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js';
 import { Parser } from 'pg-protocol/dist/parser.js';
-import { ByteQueue } from '../../../base/collections/byte-queue.ts';
-import type { ClientTls, DialedSocket, Dialer } from '../../../base/env/dialer.ts';
-import type { Scheduler } from '../../../base/env/env.ts';
-import { PublisherError } from '../../../base/publishers.ts';
+import { ByteQueue } from '../../../../base/collections/byte-queue.ts';
+import type { ClientTls, DialedSocket, Dialer } from '../../../../base/env/dialer.ts';
+import type { Scheduler } from '../../../../base/env/env.ts';
+import { PublisherError } from '../../../../base/publishers.ts';
 
 export const CONNECTION_FAILURE = '08006';
 const PROTOCOL_VIOLATION = '08P01';

@@ -1,13 +1,13 @@
 /** Connects to the publishers of subscriptions: tries the hosts in turn, negotiates TLS, logs in and fixes settings. */
 import { serialize } from 'pg-protocol';
 import type { ParameterStatusMessage } from 'pg-protocol/dist/messages.js';
-import type { ClientTls } from '../../../base/env/dialer.ts';
+import type { ClientTls } from '../../../../base/env/dialer.ts';
 import type {
   PublisherConnection,
   PublisherOptions,
   Publishers,
-} from '../../../base/publishers.ts';
-import { PublisherError } from '../../../base/publishers.ts';
+} from '../../../../base/publishers.ts';
+import { PublisherError } from '../../../../base/publishers.ts';
 import { Authenticator } from '../authenticator.ts';
 import type { Address } from '../connection-parameters.ts';
 import { socketPathOf } from '../login.ts';

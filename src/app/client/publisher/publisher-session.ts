@@ -5,8 +5,8 @@ import type {
   PublisherConnection,
   PublisherRow,
   ReplicationStream,
-} from '../../../base/publishers.ts';
-import { PublisherError } from '../../../base/publishers.ts';
+} from '../../../../base/publishers.ts';
+import { PublisherError } from '../../../../base/publishers.ts';
 import type { MessageChannel } from './message-channel.ts';
 import { CONNECTION_FAILURE, errorOf, wrongProtocol } from './message-channel.ts';
 

@@ -2,8 +2,8 @@
  * Interprets the connection string of a subscription as libpq does. It takes nothing from the node's environment or
  * home directory, so the string means the same on every node.
  */
-import { QuorateError } from '../../../base/errors.ts';
-import { PublisherError } from '../../../base/publishers.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import { PublisherError } from '../../../../base/publishers.ts';
 import type { Address } from '../connection-parameters.ts';
 import { addressesOf, parametersFrom, sslModeOf, timeoutOf } from '../connection-parameters.ts';
 import type { ConnectionString } from '../connection-string.ts';

@@ -3,9 +3,9 @@
  * protocol must tolerate anyway: lost or delayed frames, slow syncs, and a wrong wall clock. The monotonic clock and
  * the timers, on which leases depend, are never changed.
  */
-import type { NodeId } from '../../../base/ids.ts';
-import type { Disk, DiskFile } from '../../../base/env/disk.ts';
-import type { Clock, Network, Scheduler } from '../../../base/env/env.ts';
+import type { NodeId } from '../../../../base/ids.ts';
+import type { Disk, DiskFile } from '../../../../base/env/disk.ts';
+import type { Clock, Network, Scheduler } from '../../../../base/env/env.ts';
 import { NO_FAULTS, isCut } from '../faults.ts';
 import type { Faults } from '../cluster-snapshot.ts';
 

@@ -2,8 +2,8 @@
  * Computes the charts of the Health tab from the histories of the nodes. docs/deploy/grafana.json has a panel with the
  * same title for each chart.
  */
-import { quantileMs, totalOf } from '../../../base/duration-histogram.ts';
-import { ERROR_CLASS_NAMES, describeErrorClass } from '../../../base/error-classes.ts';
+import { quantileMs, totalOf } from '../../../../base/duration-histogram.ts';
+import { ERROR_CLASS_NAMES, describeErrorClass } from '../../../../base/error-classes.ts';
 import type { HistoryPoints } from '../../history/metrics-history.ts';
 import type { Measurements, PeakKey, SumKey } from '../../history/sample.ts';
 import {

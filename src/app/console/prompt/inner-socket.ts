@@ -3,10 +3,10 @@
  * address and whether it used TLS. Authentication rules, passwords, connection limits and logging therefore treat it as
  * a direct connection. It never presents a client certificate.
  */
-import { must } from '../../../base/assert.ts';
-import { withPort } from '../../../base/ip-address.ts';
-import type { Scheduler } from '../../../base/env/env.ts';
-import type { Encryption, SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts';
+import { must } from '../../../../base/assert.ts';
+import { withPort } from '../../../../base/ip-address.ts';
+import type { Scheduler } from '../../../../base/env/env.ts';
+import type { Encryption, SocketHandlers, StreamSocket } from '../../../../base/env/sockets.ts';
 import type { Caller } from '../calls.ts';
 
 export interface InnerClient {

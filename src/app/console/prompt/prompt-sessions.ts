@@ -3,7 +3,7 @@
  * opened it, and is closed after an idle timeout. It logs in like any other client, so SQL privileges alone determine
  * what it may do.
  */
-import type { Timer } from '../../../base/env/env.ts';
+import type { Timer } from '../../../../base/env/env.ts';
 import type { PasswordClient } from '../../pgwire/login/password-login.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type {
@@ -23,7 +23,7 @@ import type { ReportPorts } from '../reports/report.ts';
 import { Viewer } from '../reports/viewer.ts';
 import type { ClientPorts, Login } from './prompt-client.ts';
 import { PromptClient } from './prompt-client.ts';
-import { passwordForms } from '../../../base/saslprep.ts';
+import { passwordForms } from '../../../../base/saslprep.ts';
 
 export interface PromptPorts extends ClientPorts {
   readonly reports: ReportPorts;

@@ -1,5 +1,5 @@
 /** The data of the Backups tab. The browser code imports this file too. */
-import type { FeedStatus, KeptHistory } from '../../../base/kv/feed-status.ts';
+import type { FeedStatus, KeptHistory } from '../../../../base/kv/feed-status.ts';
 import type { BackupJob } from '../api.ts';
 
 export interface BackupsReport {

@@ -3,7 +3,7 @@
  * SQL, so the viewer's privileges apply. Every user may see lock waits, as in `pg_locks`. Only superusers may see the
  * keys of rows, as in `SHOW RANGES`.
  */
-import { shortenStatement } from '../../../base/shorten-statement.ts';
+import { shortenStatement } from '../../../../base/shorten-statement.ts';
 import { nodeOfProcess } from '../../pgwire/process-ids.ts';
 import type { Done } from '../api.ts';
 import { LISTED_MAX, QUERY_READ_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';

@@ -1,7 +1,7 @@
 /** Collects the databases, tables, indexes and ranges that the viewer may see. */
-import type { SpanMeasure } from '../../../base/span-measure.ts';
-import type { Span } from '../../../base/span.ts';
-import { keyAfter } from '../../../base/span.ts';
+import type { SpanMeasure } from '../../../../base/span-measure.ts';
+import type { Span } from '../../../../base/span.ts';
+import { keyAfter } from '../../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import { DatabaseKeys } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { RangeContents } from '../../../../sql/session/activity/range-contents.ts';

@@ -2,8 +2,8 @@
  * The sizes, placement and scan counts of one database's tables and indexes. They come from the same measurements as
  * `pg_relation_size` and `pg_stat_user_indexes`.
  */
-import type { SpanMeasure } from '../../../base/span-measure.ts';
-import { addSizes, NO_LIVE_ROWS } from '../../../base/span-measure.ts';
+import type { SpanMeasure } from '../../../../base/span-measure.ts';
+import { addSizes, NO_LIVE_ROWS } from '../../../../base/span-measure.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import {
   childIdsOf,

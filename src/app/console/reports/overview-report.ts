@@ -2,7 +2,7 @@
  * A short summary of the cluster's activity for programs, which `/console/api/session/activity` returns. Only
  * superusers see the keys of ranges, as in `SHOW RANGES`, and the backup jobs, as in `SHOW BACKUP JOBS`.
  */
-import { shortenStatement } from '../../../base/shorten-statement.ts';
+import { shortenStatement } from '../../../../base/shorten-statement.ts';
 import type { Activity, SlowStatement } from '../api.ts';
 import { LISTED_MAX } from '../bounds.ts';
 import { busySessions } from './busy-sessions.ts';

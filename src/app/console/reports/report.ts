@@ -1,8 +1,8 @@
 /** A report is the data behind a tab of the console. It is computed for one viewer, with that viewer's privileges. */
-import type { FeedStatus, KeptHistory } from '../../../base/kv/feed-status.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { FeedStatus, KeptHistory } from '../../../../base/kv/feed-status.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
 import type { PasswordClient } from '../../pgwire/login/password-login.ts';
-import type { Key } from '../../../base/span.ts';
+import type { Key } from '../../../../base/span.ts';
 import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
 import type { RecentError } from '../../pgwire/client-statistics.ts';
 import type { BackupJob, RangeLoad } from '../api.ts';

@@ -1,7 +1,7 @@
 /** Computes the Statements tab from `pg_stat_queries` and `pg_stat_index_suggestions`, which check the privileges. */
 import { describeCondition } from '../../../../sql/errors/condition-names.ts';
 import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
-import { shortenStatement } from '../../../base/shorten-statement.ts';
+import { shortenStatement } from '../../../../base/shorten-statement.ts';
 import type { ReportPorts } from './report.ts';
 import type { IndexSuggestion, StatementSummary, StatementsReport } from './statements-types.ts';
 import type { Row, Viewer } from './viewer.ts';

@@ -2,8 +2,8 @@
  * Says which user and statement each transaction of the Live tab belongs to. The cluster snapshot cannot, because it is
  * served without SQL privileges. The rules are those of `pg_stat_activity`.
  */
-import type { TxnId } from '../../../base/ids.ts';
-import { shortenStatement } from '../../../base/shorten-statement.ts';
+import type { TxnId } from '../../../../base/ids.ts';
+import { shortenStatement } from '../../../../base/shorten-statement.ts';
 import { QUERY_READ_MAX, TXNS_MAX } from '../bounds.ts';
 import { shortId } from '../node-report.ts';
 import type { TransactionOwner, TransactionsReport } from './data-types.ts';

@@ -3,7 +3,7 @@
  * fails leaves a note for the viewer and does not fail the report.
  */
 import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
-import type { Env, Timer } from '../../../base/env/env.ts';
+import type { Env, Timer } from '../../../../base/env/env.ts';
 import type { PromptClient } from '../prompt/prompt-client.ts';
 import type { ResultLimits } from '../prompt/query-outcome.ts';
 

@@ -3,7 +3,7 @@
  * Data that the peer's flow control windows or the socket cannot take waits in a queue of its stream, and the waiting
  * streams take turns. While the socket is congested, nothing is read, so unread replies cannot accumulate.
  */
-import type { StreamSocket } from '../../../base/env/sockets.ts';
+import type { StreamSocket } from '../../../../base/env/sockets.ts';
 import {
   DEFAULT_WINDOW_BYTES,
   FLAG,

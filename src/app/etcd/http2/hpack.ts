@@ -2,7 +2,7 @@
  * Header compression for HTTP/2 (RFC 7541). The decoder is complete. The encoder writes only literals, so that an
  * encoded header block is a constant that every connection can send.
  */
-import { lazy } from '../../../base/lazy.ts';
+import { lazy } from '../../../../base/lazy.ts';
 import { Http2Error } from './frames.ts';
 import { decodeHuffman } from './huffman.ts';
 

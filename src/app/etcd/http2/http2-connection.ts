@@ -3,10 +3,10 @@
  * are ignored. This file reads the client's frames. A violation of the protocol or of a limit ends the connection with
  * GOAWAY, or only the stream if the other streams are not affected.
  */
-import { ByteQueue } from '../../../base/collections/byte-queue.ts';
-import { ChurnMap } from '../../../base/collections/churn-map.ts';
-import type { HttpConnection } from '../../../base/env/http.ts';
-import type { StreamSocket } from '../../../base/env/sockets.ts';
+import { ByteQueue } from '../../../../base/collections/byte-queue.ts';
+import { ChurnMap } from '../../../../base/collections/churn-map.ts';
+import type { HttpConnection } from '../../../../base/env/http.ts';
+import type { StreamSocket } from '../../../../base/env/sockets.ts';
 import type { FlushScheduler } from './frame-sender.ts';
 import { FrameSender } from './frame-sender.ts';
 import type { ErrorCode } from './frames.ts';

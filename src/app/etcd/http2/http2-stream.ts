@@ -1,5 +1,5 @@
 /** One request and its response on an HTTP/2 connection. Once the stream is closed, its methods do nothing. */
-import type { ExchangeHandler } from '../../../base/env/http.ts';
+import type { ExchangeHandler } from '../../../../base/env/http.ts';
 import type { FrameSender, Outgoing } from './frame-sender.ts';
 import type { ErrorCode } from './frames.ts';
 import { FRAME } from './frames.ts';

@@ -1,5 +1,5 @@
 /** Decodes the Huffman code of HPACK (RFC 7541, appendix B). */
-import { lazy } from '../../../base/lazy.ts';
+import { lazy } from '../../../../base/lazy.ts';
 import { Http2Error } from './frames.ts';
 
 /** The length in bits of the code of each byte, and of the end-of-string symbol. The code is canonical. */

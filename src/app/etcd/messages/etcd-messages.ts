@@ -1,6 +1,6 @@
 /** The numbers, types and JSON names of the fields of etcd's messages. Fields that Quorate ignores are left out. */
 import type * as Keys from '../../../../sql/coord/keys/key-requests.ts';
-import { lazy } from '../../../base/lazy.ts';
+import { lazy } from '../../../../base/lazy.ts';
 import type * as Api from '../etcd-api.ts';
 import type { FieldSpec, FieldSpecs } from './message-type.ts';
 import { MessageType } from './message-type.ts';

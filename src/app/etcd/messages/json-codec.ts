@@ -2,7 +2,7 @@
  * Encodes and decodes messages as etcd's JSON gateway spells them: bytes in Base64, 64-bit integers as strings, enums
  * by name, and default values omitted. A request may also give an integer or an enum as a number.
  */
-import { asBuffer } from '../../../base/bytes.ts';
+import { asBuffer } from '../../../../base/bytes.ts';
 import type { Field, Message, MessageType, PartCount } from './message-type.ts';
 import { NESTING_MAX, PARTS_MAX, isDefault, malformed, tooManyParts } from './message-type.ts';
 

@@ -8,11 +8,11 @@
 import { NO_ROLE } from '../../../../sql/catalog/roles/roles-descriptor.ts';
 import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import { ResponseMemory } from '../../../../sql/coord/keys/response-memory.ts';
-import { ByteQueue } from '../../../base/collections/byte-queue.ts';
-import type { Env } from '../../../base/env/env.ts';
-import type { ExchangeHandler } from '../../../base/env/http.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { ByteQueue } from '../../../../base/collections/byte-queue.ts';
+import type { Env } from '../../../../base/env/env.ts';
+import type { ExchangeHandler } from '../../../../base/env/http.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { Headed, RequestStream, ResponseStream, WatchResponse } from '../etcd-api.ts';
 import type { EtcdError } from '../etcd-error.ts';
 import { PartCount, malformed } from '../messages/message-type.ts';

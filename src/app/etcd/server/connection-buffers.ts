@@ -3,7 +3,7 @@
  * What has left the node is found by measuring again, because the sockets do not report it.
  */
 import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
-import type { Env } from '../../../base/env/env.ts';
+import type { Env } from '../../../../base/env/env.ts';
 import type { EtcdConnection } from './etcd-connection.ts';
 
 const MEASURE_AFTER_BYTES = 2 ** 20;

@@ -5,7 +5,7 @@
 import { fromKv } from '../../../../sql/errors/from-kv.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { SQLSTATE } from '../../../../sql/errors/sqlstate.ts';
-import { QuorateError } from '../../../base/errors.ts';
+import { QuorateError } from '../../../../base/errors.ts';
 import { EtcdError } from '../etcd-error.ts';
 
 const ERRORS = {

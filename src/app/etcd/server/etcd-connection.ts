@@ -2,9 +2,9 @@
  * One connection to the etcd port. Its first bytes select TLS, HTTP/2 or HTTP/1.1. A failure while handling its input
  * closes only this connection.
  */
-import type { HttpConnection, ServeHttp1 } from '../../../base/env/http.ts';
-import type { SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts';
-import { answerToSql, protocolOf } from '../../../base/wrong-port.ts';
+import type { HttpConnection, ServeHttp1 } from '../../../../base/env/http.ts';
+import type { SocketHandlers, StreamSocket } from '../../../../base/env/sockets.ts';
+import { answerToSql, protocolOf } from '../../../../base/wrong-port.ts';
 import type { FlushScheduler } from '../http2/frame-sender.ts';
 import { Http2Connection } from '../http2/http2-connection.ts';
 import type { Client } from './etcd-login.ts';

@@ -8,10 +8,10 @@
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { SQLSTATE } from '../../../../sql/errors/sqlstate.ts';
 import type { Applicant, StretchPassword } from '../../../../sql/session/session-api.ts';
-import type { Encryption } from '../../../base/env/sockets.ts';
-import { parseIp } from '../../../base/ip-address.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { abandon, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Encryption } from '../../../../base/env/sockets.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
+import { abandon, isPromise, thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { AccessRule, AccessRules, Caller } from '../../pgwire/login/access-rules.ts';
 import { mayAdmitAnyUser, ruleFor } from '../../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../../pgwire/login/client-login.ts';

@@ -4,10 +4,15 @@
  */
 import { createHash } from 'node:crypto';
 import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
-import { firstOfLargestGroup } from '../../../base/collections/first-of-largest-group.ts';
-import type { Env, Timer } from '../../../base/env/env.ts';
-import type { ServeHttp1 } from '../../../base/env/http.ts';
-import type { ListenAddress, Listener, Sockets, StreamSocket } from '../../../base/env/sockets.ts';
+import { firstOfLargestGroup } from '../../../../base/collections/first-of-largest-group.ts';
+import type { Env, Timer } from '../../../../base/env/env.ts';
+import type { ServeHttp1 } from '../../../../base/env/http.ts';
+import type {
+  ListenAddress,
+  Listener,
+  Sockets,
+  StreamSocket,
+} from '../../../../base/env/sockets.ts';
 import { noteRefusal } from '../../pgwire/login/refusals.ts';
 import type { EtcdApi } from '../etcd-api.ts';
 import type { FrameSender } from '../http2/frame-sender.ts';

@@ -1,5 +1,5 @@
 /** gRPC on top of HTTP/2: the headers of a call, the framing of its messages, and its status in the trailers. */
-import { lazy } from '../../../base/lazy.ts';
+import { lazy } from '../../../../base/lazy.ts';
 import type { Headed } from '../etcd-api.ts';
 import { EtcdError, GRPC_STATUS } from '../etcd-error.ts';
 import type { HeaderField } from '../http2/hpack.ts';

@@ -1,5 +1,5 @@
 /** gRPC's health service. Like `/health`, it reports whether the node is ready and has a quorum. */
-import type { Scheduler, Timer } from '../../../base/env/env.ts';
+import type { Scheduler, Timer } from '../../../../base/env/env.ts';
 import type { EtcdCall, Headed, RequestStream, ResponseStream } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { malformed } from '../messages/message-type.ts';

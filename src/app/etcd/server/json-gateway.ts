@@ -5,9 +5,9 @@
  * The port may trust local clients, so it refuses browsers. They send `Origin` with every POST, and name the page's own
  * host in `Host` after DNS rebinding.
  */
-import type { HttpExchange } from '../../../base/env/http.ts';
-import { isOwnMachine } from '../../../base/ip-address.ts';
-import { lazy } from '../../../base/lazy.ts';
+import type { HttpExchange } from '../../../../base/env/http.ts';
+import { isOwnMachine } from '../../../../base/ip-address.ts';
+import { lazy } from '../../../../base/lazy.ts';
 import { rejectUnknownHost } from '../../node/page-callers.ts';
 import type { Headed } from '../etcd-api.ts';
 import { EtcdError, GRPC_STATUS } from '../etcd-error.ts';

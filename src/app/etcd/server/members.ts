@@ -1,9 +1,9 @@
 /** Lists the members for etcd's clients. The membership record has no client ports, so each node is asked. */
-import type { Clock } from '../../../base/env/env.ts';
-import type { NodeId } from '../../../base/ids.ts';
-import { isOwnMachine, withPort } from '../../../base/ip-address.ts';
-import type { KvPeers, PeerQuestion } from '../../../base/kv/peer-question.ts';
-import { SINCE } from '../../../base/version.ts';
+import type { Clock } from '../../../../base/env/env.ts';
+import type { NodeId } from '../../../../base/ids.ts';
+import { isOwnMachine, withPort } from '../../../../base/ip-address.ts';
+import type { KvPeers, PeerQuestion } from '../../../../base/kv/peer-question.ts';
+import { SINCE } from '../../../../base/version.ts';
 
 /** The list is public, so the peers are asked at most this often. */
 const REFRESH_MS = 1000;

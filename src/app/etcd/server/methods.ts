@@ -1,6 +1,6 @@
 /** The calls of etcd's API: their paths in gRPC and in the JSON gateway, their messages, and their handlers. */
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { EtcdApi, EtcdCall, Headed, RequestStream, ResponseStream } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { etcdMessages } from '../messages/etcd-messages.ts';

@@ -1,5 +1,5 @@
 /** The calls in progress on a node, and the limits on their number. A refused call has had no effect. */
-import type { Counters } from '../../../base/counters.ts';
+import type { Counters } from '../../../../base/counters.ts';
 import { STREAMS_MAX } from '../http2/http2-connection.ts';
 import { etcdError } from './errors.ts';
 import type { Client } from './etcd-login.ts';

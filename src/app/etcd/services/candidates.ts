@@ -13,10 +13,10 @@ import type {
   TxnRequest,
 } from '../../../../sql/coord/keys/key-requests.ts';
 import { copyOf, NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import type { Subscription } from '../../../../base/kv/shared-feed/subscription.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { EtcdError } from '../etcd-error.ts';
 import type { Caller, KeyStore, StoreHost } from './store-host.ts';
 

@@ -1,6 +1,6 @@
 /** etcd's Lock and Election services. A lock is an election whose candidates have no value. */
 import { NO_BYTES } from '../../../../sql/coord/keys/key-tables.ts';
-import { abandon } from '../../../base/maybe-promise.ts';
+import { abandon } from '../../../../base/maybe-promise.ts';
 import type { Headed, LeaderKey, LeaderResponse, ResponseStream } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { candidateKey, Candidates, isCreatedAt, keyRequest, putOf } from './candidates.ts';

@@ -2,10 +2,10 @@
 import { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import type { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
-import type { Env } from '../../../base/env/env.ts';
-import type { KvClient } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import { abandon } from '../../../base/maybe-promise.ts';
+import type { Env } from '../../../../base/env/env.ts';
+import type { KvClient } from '../../../../base/kv/kv-client.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { abandon } from '../../../../base/maybe-promise.ts';
 import type { EtcdApi, StoreStatus } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { ElectionService } from './election-service.ts';

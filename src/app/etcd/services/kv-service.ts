@@ -14,8 +14,8 @@ import {
   type TxnSummary,
 } from '../../../../sql/coord/keys/request-checks.ts';
 import type { KeyTxn } from '../../../../sql/coord/keys/txn-evaluator.ts';
-import { must } from '../../../base/assert.ts';
-import { run } from '../../../base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import { run } from '../../../../base/steps.ts';
 import type { Headed } from '../etcd-api.ts';
 import { translated } from './service-errors.ts';
 import type { Caller, StoreHost } from './store-host.ts';

@@ -3,9 +3,9 @@ import { KeyError } from '../../../../sql/coord/keys/key-errors.ts';
 import type { LeaseCaller, Leases } from '../../../../sql/coord/leases/lease-api.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { SQLSTATE } from '../../../../sql/errors/sqlstate.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import { abandon } from '../../../base/maybe-promise.ts';
-import { run } from '../../../base/steps.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { abandon } from '../../../../base/maybe-promise.ts';
+import { run } from '../../../../base/steps.ts';
 import type {
   Headed,
   LeaseId,

@@ -17,11 +17,11 @@ import type {
   KeyCatalogVersion,
   KeyRole,
 } from '../../../../sql/session/coord/key-catalog.ts';
-import type { Env, Timer } from '../../../base/env/env.ts';
-import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import type { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
-import { isPromise, thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
-import { SINCE } from '../../../base/version.ts';
+import type { Env, Timer } from '../../../../base/env/env.ts';
+import { KvError, SchemaMismatch } from '../../../../base/kv/kv-errors.ts';
+import type { SharedFeed } from '../../../../base/kv/shared-feed/shared-feed.ts';
+import { isPromise, thenMaybe, type MaybePromise } from '../../../../base/maybe-promise.ts';
+import { SINCE } from '../../../../base/version.ts';
 import type { EtcdCall } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { permissionDenied, translated } from './service-errors.ts';

@@ -9,8 +9,8 @@ import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
 import type { StoreState } from '../../../../sql/coord/keys/key-reads.ts';
 import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import { copyOf, isOpenEnded } from '../../../../sql/coord/keys/key-tables.ts';
-import { isPromise, thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
-import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
+import { isPromise, thenMaybe, type MaybePromise } from '../../../../base/maybe-promise.ts';
+import { TS_MAX, type Timestamp } from '../../../../base/timestamp.ts';
 import type {
   RequestStream,
   ResponseStream,

@@ -11,12 +11,12 @@ import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
 import type { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import type { KeyEvent } from '../../../../sql/coord/keys/key-requests.ts';
 import { memoryToSend, ResponseMemory } from '../../../../sql/coord/keys/response-memory.ts';
-import { must } from '../../../base/assert.ts';
-import type { ChangeBatch } from '../../../base/kv/shared-feed/change-source.ts';
-import type { Subscription } from '../../../base/kv/shared-feed/subscription.ts';
-import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
-import type { Span } from '../../../base/span.ts';
-import { maxTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import type { ChangeBatch } from '../../../../base/kv/shared-feed/change-source.ts';
+import type { Subscription } from '../../../../base/kv/shared-feed/subscription.ts';
+import { isPromise, type MaybePromise } from '../../../../base/maybe-promise.ts';
+import type { Span } from '../../../../base/span.ts';
+import { maxTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
 import type { WatchCreateRequest, WatchResponse } from '../etcd-api.ts';
 import type { KeyStore } from './store-host.ts';
 

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { isRemoved } from '../../../../cluster/membership/membership-record.ts';
-import { syncDirectoryNow } from '../../../base/env/node/disk/directory-sync.ts';
+import { syncDirectoryNow } from '../../../../base/env/node/disk/directory-sync.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { ConfigError, decodeConfig, encodeConfig } from '../../node/config.ts';
 

@@ -3,16 +3,16 @@
  * client side is in query-members.ts.
  */
 import type { NodeAddress } from '../../../../cluster/membership/membership-record.ts';
-import { isOwnMachine } from '../../../base/ip-address.ts';
-import type { Logger } from '../../../base/env/env.ts';
+import { isOwnMachine } from '../../../../base/ip-address.ts';
+import type { Logger } from '../../../../base/env/env.ts';
 import type {
   JoinRequest,
   Cluster,
   JoinHandler,
   JoinResponse,
-} from '../../../base/env/node/peers/join-protocol.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import { MembershipError } from '../../../base/kv/membership-error.ts';
+} from '../../../../base/env/node/peers/join-protocol.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { MembershipError } from '../../../../base/kv/membership-error.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { addressOf, formatMembers, membersOf } from '../../node/members.ts';
 import { networkWarnings } from '../../node/network-trust.ts';

@@ -12,12 +12,12 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../../../cluster/membership/membership-record.ts';
 import { FREE_BYTES_MIN, takesReplicas } from '../../../../cluster/placement/disk-space.ts';
-import { Counters } from '../../../base/counters.ts';
-import { isOwnMachine } from '../../../base/ip-address.ts';
-import { NodeCertificates } from '../../../base/env/node/net/node-certificates.ts';
-import { nodeClock } from '../../../base/env/node/node-clock.ts';
-import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
-import { diskSpaceOf } from '../../../base/env/node/process-usage.ts';
+import { Counters } from '../../../../base/counters.ts';
+import { isOwnMachine } from '../../../../base/ip-address.ts';
+import { NodeCertificates } from '../../../../base/env/node/net/node-certificates.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
+import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
+import { diskSpaceOf } from '../../../../base/env/node/process-usage.ts';
 import type { NodeSettings } from '../../node/config.ts';
 import { ConfigError, isPort, parseMembers } from '../../node/config.ts';
 import type { ClusterConfig } from '../../node/members.ts';
@@ -224,7 +224,7 @@ export async function openCertificates(
 ): Promise<NodeCertificates | undefined> {
   if (certs === undefined) return undefined;
   // Imported lazily: a node's bundled script has its own copy of the logger, and other commands do not need it.
-  const { pinoLogger } = await import('../../../base/env/node/pino-logger.ts');
+  const { pinoLogger } = await import('../../../../base/env/node/pino-logger.ts');
   const log = pinoLogger(path.join(dir, 'log'), {}, new Counters());
   return NodeCertificates.open(certs, host, { clock: nodeClock, scheduler: nodeScheduler, log });
 }

@@ -8,8 +8,8 @@ import type {
   MembershipRecord,
 } from '../../../../cluster/membership/membership-record.ts';
 import { nodeIn } from '../../../../cluster/membership/membership-record.ts';
-import { requestClusterInfo, requestJoin } from '../../../base/env/node/peers/join-protocol.ts';
-import type { PeerCertificates } from '../../../base/env/node/peers/peer-tls.ts';
+import { requestClusterInfo, requestJoin } from '../../../../base/env/node/peers/join-protocol.ts';
+import type { PeerCertificates } from '../../../../base/env/node/peers/peer-tls.ts';
 import { ConfigError, parseMembers } from '../../node/config.ts';
 import type { ClusterConfig } from '../../node/members.ts';
 import { addressOf, membersOf } from '../../node/members.ts';

@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { formatIp } from '../../../base/ip-address.ts';
+import { formatIp } from '../../../../base/ip-address.ts';
 import { ConfigError } from '../../node/config.ts';
 import type { ListenConfig } from '../../node/listen-addresses.ts';
 import { reachableFromOutside } from '../../node/listen-addresses.ts';

@@ -2,10 +2,10 @@
 import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
 import type { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
-import { serveHttp1 } from '../../../base/env/node/net/http1-connection.ts';
-import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
-import type { ServerCertificates } from '../../../base/env/node/net/tls-upgrade.ts';
-import { isOwnMachine } from '../../../base/ip-address.ts';
+import { serveHttp1 } from '../../../../base/env/node/net/http1-connection.ts';
+import { clientSockets } from '../../../../base/env/node/net/tcp-sockets.ts';
+import type { ServerCertificates } from '../../../../base/env/node/net/tls-upgrade.ts';
+import { isOwnMachine } from '../../../../base/ip-address.ts';
 import { ETCD_TLS_PROTOCOLS } from '../../etcd/server/etcd-connection.ts';
 import { EtcdServer } from '../../etcd/server/etcd-server.ts';
 import type { EtcdEndpoint } from '../../etcd/server/members.ts';

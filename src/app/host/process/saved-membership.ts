@@ -5,9 +5,9 @@ import type {
   NodeAddress,
   MembershipRecord,
 } from '../../../../cluster/membership/membership-record.ts';
-import type { Logger } from '../../../base/env/env.ts';
-import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
-import type { PeerCertificates } from '../../../base/env/node/peers/peer-tls.ts';
+import type { Logger } from '../../../../base/env/env.ts';
+import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
+import type { PeerCertificates } from '../../../../base/env/node/peers/peer-tls.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { encodeConfig } from '../../node/config.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';

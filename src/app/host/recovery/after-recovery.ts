@@ -5,9 +5,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Key } from '../../../base/span.ts';
-import type { Logger } from '../../../base/env/env.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Logger } from '../../../../base/env/env.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';
 import { renewFences } from '../../../../sql/ddl/renew-fences.ts';
 import { replaceFile } from '../directory/node-file.ts';

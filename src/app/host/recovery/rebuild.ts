@@ -1,9 +1,9 @@
 /** Recognizes damaged data, and moves it to a backup directory so that the node is rebuilt (ADR 0018). */
 import fs from 'node:fs';
 import path from 'node:path';
-import { QuorateError } from '../../../base/errors.ts';
-import { nodeRandom } from '../../../base/env/node/node-random.ts';
-import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import { nodeRandom } from '../../../../base/env/node/node-random.ts';
+import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { openRecord } from '../../node/member-record.ts';
 
 /** The Raft log is moved first. After a crash in between, state without a log is recognized as incomplete. */

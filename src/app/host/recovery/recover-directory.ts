@@ -29,18 +29,21 @@ import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
 import { recoverLog } from '../../../../storage/raftlog/recovery.ts';
-import { Counters } from '../../../base/counters.ts';
-import { nodeId } from '../../../base/ids.ts';
-import type { Key } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_MAX, maxTimestamp } from '../../../base/timestamp.ts';
-import { nodeClock } from '../../../base/env/node/node-clock.ts';
-import { driveCacheFlush, syncDirectoryNow } from '../../../base/env/node/disk/directory-sync.ts';
-import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
-import { nodeRandom } from '../../../base/env/node/node-random.ts';
-import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
-import { pinoLogger } from '../../../base/env/node/pino-logger.ts';
-import { CATALOG_SPAN, RECOVERY_KEY } from '../../../base/kv/keyspace.ts';
+import { Counters } from '../../../../base/counters.ts';
+import { nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TS_MAX, maxTimestamp } from '../../../../base/timestamp.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
+import {
+  driveCacheFlush,
+  syncDirectoryNow,
+} from '../../../../base/env/node/disk/directory-sync.ts';
+import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
+import { nodeRandom } from '../../../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
+import { pinoLogger } from '../../../../base/env/node/pino-logger.ts';
+import { CATALOG_SPAN, RECOVERY_KEY } from '../../../../base/kv/keyspace.ts';
 import type { MemberRecord } from '../../node/member-record.ts';
 import { openRecord, writeRecord } from '../../node/member-record.ts';
 import { noteRecovered } from './after-recovery.ts';

@@ -1,8 +1,8 @@
 /** Describes what a recovery would do and which data it may lose, for the operator who has to confirm it. */
 import type { PlannedRange, RecoveryPlan } from '../../../../cluster/recover/plan.ts';
-import { formatKey, spansOverlap } from '../../../base/span.ts';
-import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../../base/timestamp.ts';
-import { CATALOG_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
+import { formatKey, spansOverlap } from '../../../../base/span.ts';
+import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../../../base/timestamp.ts';
+import { CATALOG_SPAN, tableSpan } from '../../../../base/kv/keyspace.ts';
 import { addressOf } from '../../node/members.ts';
 
 /** Maximum number of tables named for one range. The rest are only counted. */

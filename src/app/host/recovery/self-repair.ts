@@ -9,13 +9,13 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateError } from '../../../base/errors.ts';
-import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
-import { DiskError } from '../../../base/env/disk.ts';
-import type { Logger } from '../../../base/env/env.ts';
-import { formatTime } from '../../../base/env/node/net/certificate-files.ts';
-import { nodeClock } from '../../../base/env/node/node-clock.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
+import { DiskError } from '../../../../base/env/disk.ts';
+import type { Logger } from '../../../../base/env/env.ts';
+import { formatTime } from '../../../../base/env/node/net/certificate-files.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';
 import { damageIn, keepBackup, moveDataToBackup } from './rebuild.ts';
 

@@ -6,7 +6,7 @@
  */
 import { createRequire } from 'node:module';
 import type * as Sdk from '@aws-sdk/credential-provider-node';
-import { untilAborted } from '../../../base/cancellation.ts';
+import { untilAborted } from '../../../../base/cancellation.ts';
 import { exchange } from './http-exchange.ts';
 import type { HttpRoutes } from './http-routes.ts';
 import type { CredentialSource } from './s3-client.ts';

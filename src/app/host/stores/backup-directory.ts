@@ -6,8 +6,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { reserveOf } from '../../../../cluster/space/disk-shares.ts';
-import { syncDirectory } from '../../../base/env/node/disk/directory-sync.ts';
-import { BackupError } from '../../../base/kv/backups.ts';
+import { syncDirectory } from '../../../../base/env/node/disk/directory-sync.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
 import { formatSize } from '../../node/memory-shares.ts';
 import { errnoOf, unless } from './file-queue.ts';
 

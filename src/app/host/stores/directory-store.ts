@@ -6,14 +6,14 @@ import { createHash, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ObjectStore, StoredObject } from '../../../base/env/object-store.ts';
-import type { BackupLocation } from '../../../base/kv/backup-location.ts';
+import type { ObjectStore, StoredObject } from '../../../../base/env/object-store.ts';
+import type { BackupLocation } from '../../../../base/kv/backup-location.ts';
 import {
   checkFolderName,
   checkObjectName,
   isObjectName,
-} from '../../../base/kv/backup-location.ts';
-import { BackupError } from '../../../base/kv/backups.ts';
+} from '../../../../base/kv/backup-location.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
 import type { BackupDirectory } from './backup-directory.ts';
 import { TEMPORARY_FILE, wrongKindError } from './backup-directory.ts';
 import { groupsOf, sizeOfParts } from './byte-pieces.ts';

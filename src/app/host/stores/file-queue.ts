@@ -4,8 +4,8 @@
  * a time. If that operation takes too long, all callers fail, and new ones fail at once until it returns.
  */
 import { constants } from 'node:os';
-import { untilAborted } from '../../../base/cancellation.ts';
-import { Slots } from '../../../base/slots.ts';
+import { untilAborted } from '../../../../base/cancellation.ts';
+import { Slots } from '../../../../base/slots.ts';
 
 const STALL_MS = 30_000;
 

@@ -5,7 +5,7 @@ import net from 'node:net';
 import { unescape } from 'node:querystring';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
-import { BackupError } from '../../../base/kv/backups.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
 
 /** An idle connection is closed before a server or a firewall is likely to drop it. */
 const POOLING = { keepAlive: true, maxFreeSockets: 8, timeout: 15_000 };

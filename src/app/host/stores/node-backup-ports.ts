@@ -1,10 +1,10 @@
 /** The `BackupPorts` of a real node. Creating them does no I/O. */
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
-import type { BackupPorts, ObjectStore } from '../../../base/env/object-store.ts';
-import { parseBackupLocation, unknownKeyError } from '../../../base/kv/backup-location.ts';
-import type { BackupErrorCode } from '../../../base/kv/backups.ts';
-import { BackupError } from '../../../base/kv/backups.ts';
+import type { BackupPorts, ObjectStore } from '../../../../base/env/object-store.ts';
+import { parseBackupLocation, unknownKeyError } from '../../../../base/kv/backup-location.ts';
+import type { BackupErrorCode } from '../../../../base/kv/backups.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
 import type { BackupSettings } from '../../node/config.ts';
 import { DEFAULT_S3_REGION } from '../../node/config.ts';
 import { AwsCredentials } from './aws-credentials.ts';
@@ -19,7 +19,7 @@ import { S3Retries } from './s3-retries.ts';
 import { S3Store } from './s3-store.ts';
 import type { S3Credentials } from './secret-files.ts';
 import { parseCertificates, parseCredentials, parseKey, readSecretFile } from './secret-files.ts';
-import { Slots } from '../../../base/slots.ts';
+import { Slots } from '../../../../base/slots.ts';
 
 /** With the one thread of the directory's queue, this leaves one of the pool's four for the Raft log and LevelDB. */
 const COMPRESSION_THREADS = 2;

@@ -1,5 +1,5 @@
 /** Shows which calls of a node's stores are waiting for a failing server. */
-import type { RetryListener, StoreRetries } from '../../../base/env/object-store.ts';
+import type { RetryListener, StoreRetries } from '../../../../base/env/object-store.ts';
 
 const REMINDER_MS = 30_000;
 

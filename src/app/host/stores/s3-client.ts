@@ -4,9 +4,9 @@
  * name.
  */
 import { AwsV4Signer } from 'aws4fetch';
-import { untilAborted } from '../../../base/cancellation.ts';
-import { withoutNodeAdvice } from '../../../base/env/node/net/node-advice.ts';
-import { BackupError } from '../../../base/kv/backups.ts';
+import { untilAborted } from '../../../../base/cancellation.ts';
+import { withoutNodeAdvice } from '../../../../base/env/node/net/node-advice.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
 import { sizeOfParts } from './byte-pieces.ts';
 import { errnoOf } from './file-queue.ts';
 import type { HttpRequest, HttpResponse } from './http-exchange.ts';

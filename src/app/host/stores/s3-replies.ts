@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type * as Saxes from 'saxes';
-import type { StoredObject } from '../../../base/env/object-store.ts';
-import type { BackupErrorCode } from '../../../base/kv/backups.ts';
+import type { StoredObject } from '../../../../base/env/object-store.ts';
+import type { BackupErrorCode } from '../../../../base/kv/backups.ts';
 import type { HttpResponse } from './http-exchange.ts';
 import type { S3Credentials } from './secret-files.ts';
 

@@ -3,7 +3,7 @@
  * waited out for minutes if the store's user is patient, so that a backup or a restore continues where it was.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BackupError } from '../../../base/kv/backups.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
 import { HttpTimeout } from './http-exchange.ts';
 import type { RetryBoard } from './retry-board.ts';
 import type { S3Client } from './s3-client.ts';

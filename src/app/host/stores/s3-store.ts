@@ -1,13 +1,13 @@
 /** The store of an `s3://bucket/prefix` location. */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ObjectStore, StoredObject } from '../../../base/env/object-store.ts';
-import type { BackupLocation } from '../../../base/kv/backup-location.ts';
+import type { ObjectStore, StoredObject } from '../../../../base/env/object-store.ts';
+import type { BackupLocation } from '../../../../base/kv/backup-location.ts';
 import {
   checkFolderName,
   checkObjectName,
   isObjectName,
-} from '../../../base/kv/backup-location.ts';
+} from '../../../../base/kv/backup-location.ts';
 import { groupsOf } from './byte-pieces.ts';
 import type { S3Client, S3Reply, S3Request } from './s3-client.ts';
 import { S3Download } from './s3-download.ts';

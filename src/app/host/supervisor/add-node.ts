@@ -6,8 +6,8 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../../../cluster/membership/membership-record.ts';
-import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
-import { nodeRandom } from '../../../base/env/node/node-random.ts';
+import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
+import { nodeRandom } from '../../../../base/env/node/node-random.ts';
 import type { NodeConfig, NodeSettings } from '../../node/config.ts';
 import { ConfigError } from '../../node/config.ts';
 import { openRecord } from '../../node/member-record.ts';
@@ -25,7 +25,7 @@ import {
 } from '../directory/host-nodes.ts';
 import { checkFreeSpace, openCertificates } from '../join/join.ts';
 import { saveConfig } from '../directory/node-file.ts';
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import { membersOf } from '../../node/members.ts';
 
 type Ports = Pick<HostNode, 'sqlPort' | 'httpPort' | 'etcdPort' | 'peerPort'>;

@@ -43,7 +43,7 @@ import { hasData, rebuildAdvice, rebuildCommand } from '../recovery/rebuild.ts';
 import { takeRequest } from '../directory/operator-requests.ts';
 import { queryNode } from '../../admin/query-node.ts';
 import { programPath } from '../package.ts';
-import { withPort } from '../../../base/ip-address.ts';
+import { withPort } from '../../../../base/ip-address.ts';
 import { ConfigError } from '../../node/config.ts';
 import { addressOf } from '../../node/members.ts';
 import { allocatorSettings, heapFlags } from '../../node/memory-shares.ts';

@@ -17,8 +17,8 @@ import type {
 } from '../../../../sql/functions/offloaded-call.ts';
 import { DECLINED, failedWith } from '../../../../sql/functions/offloaded-call.ts';
 import { rowBytes } from '../../../../sql/types/datum-size.ts';
-import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
-import type { Logger } from '../../../base/env/env.ts';
+import { heapHasRoomFor } from '../../../../base/heap-gauge.ts';
+import type { Logger } from '../../../../base/env/env.ts';
 import type { WorkerReply, WorkerRequest } from './call-channel.ts';
 import { DatumAssembler, datumMessages } from './call-channel.ts';
 import { packageRoot } from '../package.ts';

@@ -2,8 +2,8 @@
  * Host-based authentication (HBA) rules, which decide whether a client may connect and how it must authenticate. The
  * first matching rule applies, and a client that matches none is rejected. `hba-file.ts` parses the rules.
  */
-import type { IpAddress, IpRange } from '../../../base/ip-address.ts';
-import { isInRange, isLoopback } from '../../../base/ip-address.ts';
+import type { IpAddress, IpRange } from '../../../../base/ip-address.ts';
+import { isInRange, isLoopback } from '../../../../base/ip-address.ts';
 
 /** A database or role name, or a keyword such as `all` or `+group`. A quoted word is always a name. */
 export interface RuleWord {

@@ -5,14 +5,14 @@
  * A rejected client gets PostgreSQL's error, which does not reveal whether the role is missing, has no password, or has
  * a different one. Only the server log distinguishes these cases.
  */
-import { must } from '../../../base/assert.ts';
-import { QuorateError } from '../../../base/errors.ts';
-import type { IpAddress, IpRange } from '../../../base/ip-address.ts';
-import { parseIp } from '../../../base/ip-address.ts';
-import { answerToHttp } from '../../../base/wrong-port.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import type { Env } from '../../../base/env/env.ts';
-import type { Encryption, StreamSocket } from '../../../base/env/sockets.ts';
+import { must } from '../../../../base/assert.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import type { IpAddress, IpRange } from '../../../../base/ip-address.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
+import { answerToHttp } from '../../../../base/wrong-port.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
+import type { Env } from '../../../../base/env/env.ts';
+import type { Encryption, StreamSocket } from '../../../../base/env/sockets.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type {
   Applicant,

@@ -5,7 +5,7 @@
  * PostgreSQL features that Quorate does not support are reported as errors and never skipped. An ignored rule might be
  * the one that keeps an intruder out.
  */
-import { parseIp, parseRange } from '../../../base/ip-address.ts';
+import { parseIp, parseRange } from '../../../../base/ip-address.ts';
 import type { AccessRule, AuthMethod, RuleWord } from './access-rules.ts';
 
 export interface HbaFault {

@@ -3,8 +3,8 @@
  * check from that address is delayed, even a successful one, so that timing tells an attacker nothing. Other addresses
  * are not affected, and no client is ever locked out. Failure counts decay with time, which needs no timer.
  */
-import type { Clock } from '../../../base/env/env.ts';
-import type { IpAddress } from '../../../base/ip-address.ts';
+import type { Clock } from '../../../../base/env/env.ts';
+import type { IpAddress } from '../../../../base/ip-address.ts';
 
 const FIRST_WAIT_MS = 10;
 const WAIT_MAX_MS = 1000;

@@ -1,6 +1,6 @@
 /** Decides which other databases the authentication rules would admit a client to that is logged in to one. */
-import { must } from '../../../base/assert.ts';
-import { parseIp } from '../../../base/ip-address.ts';
+import { must } from '../../../../base/assert.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
 import type { AccessRule } from './access-rules.ts';
 import { ruleFor } from './access-rules.ts';
 import type { LoginHost } from './client-login.ts';

@@ -3,8 +3,8 @@
  * node. The HBA rules apply as for a SQL connection to the database `postgres`. However, a password is always required,
  * and rules that need a client certificate reject the login.
  */
-import { must } from '../../../base/assert.ts';
-import { parseIp } from '../../../base/ip-address.ts';
+import { must } from '../../../../base/assert.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
 import type { AccessRule } from './access-rules.ts';
 import { ruleFor } from './access-rules.ts';

@@ -2,7 +2,7 @@
  * Records rejected clients. Each rejection counts against the client's address, and the log gives the reason, which the
  * client is not told.
  */
-import { parseIp } from '../../../base/ip-address.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
 import type { LoginHost } from './client-login.ts';
 
 /** Number of rejections per address that are all logged. After that, only one in `LOGGED_EVERY` is logged. */

@@ -9,11 +9,11 @@ import {
   isDescriptorKey,
 } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
-import { must } from '../../../base/assert.ts';
-import { BackupError, type Backups } from '../../../base/kv/backups.ts';
-import { CATALOG_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
-import { prefixSpan, type Key } from '../../../base/span.ts';
-import { TS_MAX, TS_ZERO, maxTimestamp, type Timestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import { BackupError, type Backups } from '../../../../base/kv/backups.ts';
+import { CATALOG_SPAN, tableSpan } from '../../../../base/kv/keyspace.ts';
+import { prefixSpan, type Key } from '../../../../base/span.ts';
+import { TS_MAX, TS_ZERO, maxTimestamp, type Timestamp } from '../../../../base/timestamp.ts';
 import { protectionOwner } from '../../backup/backup-host.ts';
 import { droppedIndexOf } from '../../backup/full-scan.ts';
 import type { NodeSettings } from '../../node/config.ts';

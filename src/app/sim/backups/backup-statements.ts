@@ -1,6 +1,6 @@
 /** Workloads that issue BACKUP statements, and check what the statements report. */
-import { must } from '../../../base/assert.ts';
-import { TICKS_PER_MS, timestampOfUnixMs, type Timestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import { TICKS_PER_MS, timestampOfUnixMs, type Timestamp } from '../../../../base/timestamp.ts';
 import type { SimClient } from '../client.ts';
 import { Violation, type Workload } from '../workload.ts';
 import type { Coverage } from './coverage.ts';

@@ -1,6 +1,6 @@
 /** Restores the newest backup of an idle cluster into a new cluster of another size, and compares their tables. */
-import { reached } from '../../../base/sim-hooks/probe.ts';
-import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../../base/timestamp.ts';
+import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../../../base/timestamp.ts';
 import { SimClient } from '../client.ts';
 import { EmbeddedCluster } from '../cluster.ts';
 import { Violation } from '../workload.ts';

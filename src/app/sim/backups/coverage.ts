@@ -4,8 +4,8 @@
  */
 import { BACKUP_SIZES, type Archive } from '../../../../storage/backup/archive.ts';
 import { listChains, type Chain, type Interval } from '../../../../storage/backup/chains.ts';
-import { reached } from '../../../base/sim-hooks/probe.ts';
-import { TS_ZERO, addMs, maxTimestamp, type Timestamp } from '../../../base/timestamp.ts';
+import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { TS_ZERO, addMs, maxTimestamp, type Timestamp } from '../../../../base/timestamp.ts';
 import type { EmbeddedCluster } from '../cluster.ts';
 import { MemoryStores } from '../memory-stores.ts';
 import { Violation } from '../workload.ts';

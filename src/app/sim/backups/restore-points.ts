@@ -1,15 +1,15 @@
 /** Chooses times to restore, and compares the keys and values of a backup at such a time with the commit log. */
 import type { Interval } from '../../../../storage/backup/chains.ts';
 import { GARBAGE_SPAN } from '../../../../sql/catalog/store/catalog-keys.ts';
-import { must } from '../../../base/assert.ts';
-import type { Random } from '../../../base/env/env.ts';
-import type { BackupSnapshot, Backups } from '../../../base/kv/backups.ts';
-import { BackupError } from '../../../base/kv/backups.ts';
-import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
-import { allOf, unpacked } from '../../../base/packed-rows.ts';
-import { formatKey, type Key, type Span } from '../../../base/span.ts';
-import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Random } from '../../../../base/env/env.ts';
+import type { BackupSnapshot, Backups } from '../../../../base/kv/backups.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
+import { indexPrefixOf } from '../../../../base/kv/keyspace.ts';
+import type { KvRow } from '../../../../base/kv/kv-client.ts';
+import { allOf, unpacked } from '../../../../base/packed-rows.ts';
+import { formatKey, type Key, type Span } from '../../../../base/span.ts';
+import { TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
 import { BACKED_UP_SPANS, droppedIndexOf } from '../../backup/full-scan.ts';
 import type { CommitLog } from '../feeds/commit-log.ts';
 import { Violation } from '../workload.ts';

@@ -5,12 +5,12 @@
 import { formatTime } from '../../../../storage/backup/archive.ts';
 import { LOAD_SPAN } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { microsOfTimestamp, timestampOfMicros } from '../../../../sql/session/session-env.ts';
-import { BackupError } from '../../../base/kv/backups.ts';
-import { tablePrefix, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
-import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key } from '../../../base/span.ts';
-import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
+import { tablePrefix, tableSpan } from '../../../../base/kv/keyspace.ts';
+import type { KvRow } from '../../../../base/kv/kv-client.ts';
+import { reached } from '../../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../../base/span.ts';
+import { TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
 import type { ClientOutcome, SimClient } from '../client.ts';
 import type { CommitLog } from '../feeds/commit-log.ts';
 import { Violation, type Workload, type WorkloadContext } from '../workload.ts';

@@ -3,13 +3,13 @@
  * ever garbage collected here. Schema fences are left out, because they are not changes.
  */
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
-import { must } from '../../../base/assert.ts';
-import { TABLES_SPAN, isFenceKey } from '../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
-import type { FeedChange } from '../../../base/kv/kv-feed.ts';
-import { reached } from '../../../base/sim-hooks/probe.ts';
-import { KEY_MIN, spanContains, type Key, type Span } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import { TABLES_SPAN, isFenceKey } from '../../../../base/kv/keyspace.ts';
+import type { KvRow } from '../../../../base/kv/kv-client.ts';
+import type { FeedChange } from '../../../../base/kv/kv-feed.ts';
+import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { KEY_MIN, spanContains, type Key, type Span } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';
 
 type Version = Omit<FeedChange, 'old'>;

@@ -1,6 +1,6 @@
 /** The interface of a simulated consumer of feeds, which checks what it receives. */
-import type { Span } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Span } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { NodeVisit } from './node-visit.ts';
 
 export interface Delivery {

@@ -3,10 +3,10 @@
  * key, and the rows of all tables. A separate writer adds commits with equal timestamps, which are otherwise rare.
  */
 import type { RaftGroup } from '../../../../cluster/store/raft-group.ts';
-import type { BulkSizes } from '../../../base/bulk-sizes.ts';
-import { SYSTEM_SPAN, TABLES_SPAN } from '../../../base/kv/keyspace.ts';
-import { pointSpan, type Key, type Span } from '../../../base/span.ts';
-import { TS_ZERO, addMs, maxTimestamp, type Timestamp } from '../../../base/timestamp.ts';
+import type { BulkSizes } from '../../../../base/bulk-sizes.ts';
+import { SYSTEM_SPAN, TABLES_SPAN } from '../../../../base/kv/keyspace.ts';
+import { pointSpan, type Key, type Span } from '../../../../base/span.ts';
+import { TS_ZERO, addMs, maxTimestamp, type Timestamp } from '../../../../base/timestamp.ts';
 import type { NodeSettings } from '../../node/config.ts';
 import type { EmbeddedCluster, Machine } from '../cluster.ts';
 import { Violation, type Workload } from '../workload.ts';

@@ -1,7 +1,7 @@
 /** Checks key-value feeds against the applied commits: each change once, in order, and with the right old value. */
-import type { FeedBatch, FeedChange } from '../../../base/kv/kv-feed.ts';
-import { formatKey, type Span } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import type { FeedBatch, FeedChange } from '../../../../base/kv/kv-feed.ts';
+import { formatKey, type Span } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { Violation } from '../workload.ts';
 import type { CommitLog } from './commit-log.ts';
 import type { Consumer, Delivery } from './consumer.ts';

@@ -1,7 +1,7 @@
 /** Lets the simulator use the key-value client of one node, until that node stops or fails to answer. */
-import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import type { KvClient, SessionTxn } from '../../../../base/kv/kv-client.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { ConnectionLost } from '../client.ts';
 import type { Machine } from '../cluster.ts';
 import type { SimProcess, SimWorld } from '../world.ts';

@@ -8,11 +8,11 @@
  * - With a protection, no GC threshold passes the protected timestamp, and nothing is ever too old (FEED-6).
  */
 import { isQuorum } from '../../../../cluster/clock/acceptors.ts';
-import { SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import { formatKey, spanContains, type Key, type Span } from '../../../base/span.ts';
-import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { SYSTEM_SPAN } from '../../../../base/kv/keyspace.ts';
+import type { KvRow, KvTxn } from '../../../../base/kv/kv-client.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { formatKey, spanContains, type Key, type Span } from '../../../../base/span.ts';
+import { TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
 import type { EmbeddedCluster } from '../cluster.ts';
 import { Violation } from '../workload.ts';
 import type { CommitLog } from './commit-log.ts';

@@ -2,8 +2,8 @@
  * Takes snapshots of a simulated cluster's state, using the same functions as the console. Taking a snapshot does not
  * change the cluster.
  */
-import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { Span } from '../../../base/span.ts';
+import { tableIdOf } from '../../../../base/kv/keyspace.ts';
+import type { Span } from '../../../../base/span.ts';
 import { NO_FAULTS } from '../../console/faults.ts';
 import { mergeReports } from '../../console/merge-reports.ts';
 import { NodeReporter } from '../../console/node-report.ts';

@@ -2,7 +2,7 @@
  * Runs three complete nodes and named SQL clients for a teaching scenario. Virtual time passes only while the scenario
  * waits for something. `narrate` records the current state as a replay step.
  */
-import { assert, must } from '../../../base/assert.ts';
+import { assert, must } from '../../../../base/assert.ts';
 import type { ClusterSnapshot, ReplicaDetail } from '../../console/cluster-snapshot.ts';
 import type { StateTable, ReplayStep } from '../../console/replay.ts';
 import { SimClient } from '../client.ts';

@@ -2,7 +2,7 @@
  * A teaching scenario in which three nodes run Paxos and Raft side by side, with the same two competing values. Both
  * protocols share one network: a link delays, drops or delivers their messages alike.
  */
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import type { StateTable } from '../../console/replay.ts';
 import type { PaxosMessage, Proposal } from './paxos.ts';
 import { PaxosNode } from './paxos.ts';

@@ -5,7 +5,7 @@
  *
  * Invariant: once a majority has accepted a value under one ballot, every higher ballot proposes that value.
  */
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 
 export interface Proposal {
   readonly ballot: number;

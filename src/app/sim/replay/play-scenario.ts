@@ -1,5 +1,5 @@
 /** Looks up a teaching scenario by name and plays it to produce a replay. */
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import type { Replay, ScenarioName } from '../../console/replay.ts';
 import { SCENARIOS } from '../../console/replay.ts';
 import { deadCoordinator, deadCoordinatorEarly, fencing, minority } from './node-scenarios.ts';

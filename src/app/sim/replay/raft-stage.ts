@@ -5,7 +5,7 @@
  */
 import type { Message } from '../../../../cluster/raft/messages.ts';
 import type { RaftOptions } from '../../../../cluster/raft/raft-options.ts';
-import { assert } from '../../../base/assert.ts';
+import { assert } from '../../../../base/assert.ts';
 import type { StateTable, ReplayStep } from '../../console/replay.ts';
 import type { ClusterOptions, Member } from '../raft-cluster.ts';
 import { RaftCluster } from '../raft-cluster.ts';

@@ -3,8 +3,8 @@
  * are known. It is run again deterministically while cluster snapshots are taken: evenly over the run, more often after
  * faults, and at shrinking intervals before a violation. A violation ends the replay.
  */
-import { must } from '../../../base/assert.ts';
-import type { Rule } from '../../../base/sim-hooks/mutant.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Rule } from '../../../../base/sim-hooks/mutant.ts';
 import { nameOf } from '../../check/anomaly.ts';
 import type { Transaction } from '../../check/history.ts';
 import { packReplay } from '../../console/packed-replay.ts';

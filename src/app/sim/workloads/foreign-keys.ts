@@ -5,7 +5,7 @@
  * The foreign key of one table is added and dropped repeatedly. Every node must enforce it from the acknowledgement of
  * ADD CONSTRAINT until the next DROP CONSTRAINT, whatever plans the node has cached.
  */
-import type { Random } from '../../../base/env/env.ts';
+import type { Random } from '../../../../base/env/env.ts';
 import type { SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 

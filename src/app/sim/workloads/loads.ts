@@ -7,7 +7,7 @@
  * workload records the rows expected for that stamp. Every snapshot must contain exactly the rows of its stamps, in the
  * table and in each index. No visible stamp may be older than an acknowledged one, or come from an aborted transaction.
  */
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import type { SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 import type { LoadedRow, Lot, LotRows } from './lot-changes.ts';

@@ -2,7 +2,7 @@
  * The changes that the `loads` workload makes to one lot (a group of rows). Each change is run as a SQL statement and
  * also applied to an in-memory model of the rows.
  */
-import type { Random } from '../../../base/env/env.ts';
+import type { Random } from '../../../../base/env/env.ts';
 import type { SimClient } from '../client.ts';
 
 /** Number of row ids reserved for each lot. The ids of lot `n` start at `n * LOT_IDS`. */

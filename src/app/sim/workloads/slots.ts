@@ -4,7 +4,7 @@
  * (SLOT-1), without gaps, and without those that were confirmed. In the end, both slots must have sent the same
  * transactions, and those must add up to the table.
  */
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import { formatLsn, parseLsn } from '../../../../sql/replication/lsn.ts';
 import type { SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';

@@ -3,8 +3,8 @@
  * worker is replaced. Every transaction keeps each balance equal to the sum of the account's ledger rows. The ledger
  * has no key, so that sum changes if a row is copied or applied twice, or a transaction in part (SUB-1, SUB-2).
  */
-import { must } from '../../../base/assert.ts';
-import type { Random } from '../../../base/env/env.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Random } from '../../../../base/env/env.ts';
 import { SimClient } from '../client.ts';
 import type { Machine } from '../cluster.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';

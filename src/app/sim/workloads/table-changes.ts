@@ -2,7 +2,7 @@
  * A workload that changes the rows and the definition of one table, often in the same transaction. It truncates the
  * table, adds, drops and converts columns, and replaces the primary key. Its purpose is to test the row feed.
  */
-import type { Random } from '../../../base/env/env.ts';
+import type { Random } from '../../../../base/env/env.ts';
 import type { SimClient } from '../client.ts';
 import type { Workload } from '../workload.ts';
 

@@ -19,8 +19,8 @@ import { listedNodes, membersIn } from '../../../app/host/directory/host-nodes.t
 import type { NodeConfig } from '../../../app/node/config.ts';
 import { ConfigError } from '../../../app/node/config.ts';
 import { listenAddressesOf, nearestAddressOf } from '../../../app/node/listen-addresses.ts';
-import { QuorateError } from '../../../base/errors.ts';
-import { isOwnMachine } from '../../../base/ip-address.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import { isOwnMachine } from '../../../../base/ip-address.ts';
 import type { ClusterFlags } from '../../cli/cluster-flags.ts';
 import { DEMO_DIR } from '../../cli/defaults.ts';
 import { warn } from '../output.ts';

@@ -4,8 +4,8 @@ import { isFromEnvironment } from '../../../app/client/connection-parameters.ts'
 import type { ConnectOptions } from '../../../app/client/login.ts';
 import { socketPathOf } from '../../../app/client/login.ts';
 import { printable } from '../../../app/import/printable.ts';
-import { QuorateError } from '../../../base/errors.ts';
-import { withPort } from '../../../base/ip-address.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import { withPort } from '../../../../base/ip-address.ts';
 import type { ClusterName } from './cluster-name.ts';
 import { addressOrigin } from './cluster-name.ts';
 

@@ -4,7 +4,7 @@
  */
 import os from 'node:os';
 import process from 'node:process';
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import type { ConnectionParameters } from '../../../app/client/connection-parameters.ts';
 import {
   environmentParameters,

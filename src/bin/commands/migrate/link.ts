@@ -5,7 +5,7 @@
 import { fullName } from '../../../../sql/parser/names/relation-names.ts';
 import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import { parseLsn } from '../../../../sql/replication/lsn.ts';
-import { must } from '../../../base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import type { Migration } from './migration.ts';
 import { waitUntil } from './migration.ts';
 import type { MigrationRecord } from './record.ts';

@@ -1,6 +1,6 @@
 /** The two databases of a migration, and sessions in them. Every error names the server that reported it. */
-import { untilAborted } from '../../../base/cancellation.ts';
-import { QuorateError } from '../../../base/errors.ts';
+import { untilAborted } from '../../../../base/cancellation.ts';
+import { QuorateError } from '../../../../base/errors.ts';
 import { withoutPasswords } from '../../../app/client/connection-string.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
 import { describeError } from '../sql/error-report.ts';

@@ -1,7 +1,7 @@
 /** Formats the errors and notices of a server as psql does, with the SQLSTATE added. */
 import { printable } from '../../../app/import/printable.ts';
 import { displayWidth, printableLines } from '../output.ts';
-import { mayContainPassword } from '../../../base/hide-passwords.ts';
+import { mayContainPassword } from '../../../../base/hide-passwords.ts';
 
 interface ErrorFields {
   readonly severity?: string;

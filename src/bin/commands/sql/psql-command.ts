@@ -2,7 +2,7 @@
 import type { ConnectionParameters } from '../../../app/client/connection-parameters.ts';
 import { sslModeOf } from '../../../app/client/connection-parameters.ts';
 import type { ConnectOptions } from '../../../app/client/login.ts';
-import { withPort } from '../../../base/ip-address.ts';
+import { withPort } from '../../../../base/ip-address.ts';
 
 const REPEATED = ['sslrootcert', 'sslcert', 'sslkey', 'passfile', 'options'] as const;
 

@@ -3,7 +3,7 @@
  * `client_encoding`. Only UTF-16 is converted, and a byte order mark is removed.
  */
 import { TextDecoder } from 'node:util';
-import { QuorateError } from '../../../base/errors.ts';
+import { QuorateError } from '../../../../base/errors.ts';
 
 /** The limit for one line and for one statement. */
 export const SCRIPT_TEXT_BYTES_MAX = 256 * 1024 * 1024;

@@ -8,7 +8,7 @@ import type { WireClient } from '../../../app/client/wire-client.ts';
 import { listedNodes } from '../../../app/host/directory/host-nodes.ts';
 import { readConfig } from '../../../app/host/directory/node-file.ts';
 import { ConfigError } from '../../../app/node/config.ts';
-import { QuorateError } from '../../../base/errors.ts';
+import { QuorateError } from '../../../../base/errors.ts';
 import type { Connector } from '../connect/connector.ts';
 import type { StatusSource, Survey } from './survey.ts';
 

@@ -2,7 +2,7 @@
 import type { NodeStatus, RangeStatus } from '../../../app/admin/status.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
 import { printable } from '../../../app/import/printable.ts';
-import { KEY_MAX, KEY_MIN, formatKey } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, formatKey } from '../../../../base/span.ts';
 import { alignColumns } from '../output.ts';
 import { queryWithin } from './sql-source.ts';
 

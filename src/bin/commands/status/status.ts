@@ -6,7 +6,7 @@ import process from 'node:process';
 import type { Finding } from '../../../app/admin/findings.ts';
 import type { NodeStatus } from '../../../app/admin/status.ts';
 import { formatSize } from '../../../app/node/memory-shares.ts';
-import { formatTime } from '../../../base/env/node/net/certificate-files.ts';
+import { formatTime } from '../../../../base/env/node/net/certificate-files.ts';
 import type { STATUS_FLAGS } from '../../cli/client-commands.ts';
 import type { FlagValues } from '../../cli/definition.ts';
 import type { ListedRange, RangeNames } from './range-list.ts';

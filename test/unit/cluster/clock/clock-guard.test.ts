@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import { ClockGuard } from '../../../../cluster/clock/clock-guard.ts';
 import { Hlc } from '../../../../cluster/clock/hlc.ts';
-import { nodeId } from '../../../../src/base/ids.ts';
-import { EPOCH_UNIX_MS, TS_ZERO } from '../../../../src/base/timestamp.ts';
+import { nodeId } from '../../../../base/ids.ts';
+import { EPOCH_UNIX_MS, TS_ZERO } from '../../../../base/timestamp.ts';
 
 const AHEAD_MS = 500;
 

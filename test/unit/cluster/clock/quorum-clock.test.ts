@@ -10,12 +10,12 @@ import type {
   RoundRequest,
 } from '../../../../cluster/protocol/bodies/clock-rounds.ts';
 import { MAJORITY_MAX_MS, QuorumClock } from '../../../../cluster/clock/quorum-clock.ts';
-import { Counters } from '../../../../src/base/counters.ts';
-import type { NodeId } from '../../../../src/base/ids.ts';
-import { nodeId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../../../src/base/timestamp.ts';
-import type { Env, Logger } from '../../../../src/base/env/env.ts';
+import { Counters } from '../../../../base/counters.ts';
+import type { NodeId } from '../../../../base/ids.ts';
+import { nodeId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../../../base/timestamp.ts';
+import type { Env, Logger } from '../../../../base/env/env.ts';
 import { firstAcceptors } from '../../../../cluster/clock/acceptors.ts';
 
 const silent: Logger = {

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Admission, TxnEnd } from '../../../../cluster/gateway/contention-gate.ts';
 import { ContentionGate } from '../../../../cluster/gateway/contention-gate.ts';
-import { must } from '../../../../src/base/assert.ts';
-import { Cancellation } from '../../../../src/base/cancellation.ts';
+import { must } from '../../../../base/assert.ts';
+import { Cancellation } from '../../../../base/cancellation.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const WAIT_MS = 1000;

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { RangeDirectory } from '../../../../cluster/gateway/routing/range-directory.ts';
 import type { RangeDescriptor } from '../../../../cluster/protocol/range-descriptor.ts';
 import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts';
-import { nodeId, rangeId } from '../../../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
+import { nodeId, rangeId } from '../../../../base/ids.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
 
 const NODES = [nodeId(1)];
 

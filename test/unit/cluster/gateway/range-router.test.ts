@@ -2,10 +2,10 @@
  * Tests which node the router asks, and how it handles replies from nodes with older range descriptors than its own.
  */
 import { describe, expect, it } from 'vitest';
-import { nodeId, rangeId } from '../../../../src/base/ids.ts';
-import type { NodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
+import { nodeId, rangeId } from '../../../../base/ids.ts';
+import type { NodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
 import type { RangeDescriptor } from '../../../../cluster/protocol/range-descriptor.ts';
 import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts';
 import { RangeRouter } from '../../../../cluster/gateway/routing/range-router.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ReadSet } from '../../../../cluster/gateway/reads/read-set.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { keyAfter, spanContains } from '../../../../src/base/span.ts';
-import { CATALOG_SPAN, indexPrefix } from '../../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../../base/span.ts';
+import { keyAfter, spanContains } from '../../../../base/span.ts';
+import { CATALOG_SPAN, indexPrefix } from '../../../../base/kv/keyspace.ts';
 
 const keyOf = (n: number, table = 1): Key =>
   (indexPrefix(table, 1) + String(n).padStart(6, '0')) as Key;

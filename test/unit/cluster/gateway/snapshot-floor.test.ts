@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { OpenSnapshots } from '../../../../cluster/gateway/reads/open-snapshots.ts';
 import { SnapshotFloor } from '../../../../cluster/gateway/reads/snapshot-floor.ts';
-import type { NodeId } from '../../../../src/base/ids.ts';
-import { nodeId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { addMs, TS_ZERO } from '../../../../src/base/timestamp.ts';
+import type { NodeId } from '../../../../base/ids.ts';
+import { nodeId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { addMs, TS_ZERO } from '../../../../base/timestamp.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const at = (seconds: number): Timestamp => addMs(TS_ZERO, seconds * 1000);

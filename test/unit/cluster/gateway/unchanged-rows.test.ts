@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { unchangedRows } from '../../../../cluster/gateway/writes/unchanged-rows.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import { allOf, cutParts, packRows, unpacked } from '../../../../src/base/packed-rows.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import { allOf, cutParts, packRows, unpacked } from '../../../../base/packed-rows.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WriteBuffer } from '../../../../cluster/gateway/writes/write-buffer.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
-import { indexPrefix } from '../../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
+import { indexPrefix } from '../../../../base/kv/keyspace.ts';
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
 
 /** Twenty values of this size exceed what the buffer keeps as recent writes. */

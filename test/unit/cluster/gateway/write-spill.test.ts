@@ -2,11 +2,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { WriteBuffer } from '../../../../cluster/gateway/writes/write-buffer.ts';
-import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
-import { ScratchError } from '../../../../src/base/scratch.ts';
-import type { Key, Span } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
-import { indexPrefix, indexPrefixOf } from '../../../../src/base/kv/keyspace.ts';
+import { allOf, packRows } from '../../../../base/packed-rows.ts';
+import { ScratchError } from '../../../../base/scratch.ts';
+import type { Key, Span } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
+import { indexPrefix, indexPrefixOf } from '../../../../base/kv/keyspace.ts';
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 

@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Published } from '../../../../cluster/leader/reads/close-timestamp.ts';
 import { tryCloseTimestamp } from '../../../../cluster/leader/reads/close-timestamp.ts';
-import type { AttemptId, TxnId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
+import type { AttemptId, TxnId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const SPAN = { start: KEY_MIN, end: KEY_MAX };

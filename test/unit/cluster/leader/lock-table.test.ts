@@ -1,10 +1,10 @@
 /** Tests the row lock table: waiter order, lock strengths, release and splits (TXN-6). */
 import { describe, expect, it } from 'vitest';
 import { LockTable } from '../../../../cluster/leader/locks/lock-table.ts';
-import type { TxnId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import { key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import type { TxnId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import { key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 
 const a = 'a' as TxnId;
 const b = 'b' as TxnId;

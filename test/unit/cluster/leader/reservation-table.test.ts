@@ -5,9 +5,9 @@ import type { Claim } from '../../../../cluster/leader/reservations/reservation-
 import { claimedKeys } from '../../../../cluster/leader/reservations/reservation-claims.ts';
 import type { ReservationEnv } from '../../../../cluster/leader/reservations/reservation-table.ts';
 import { ReservationTable } from '../../../../cluster/leader/reservations/reservation-table.ts';
-import { Counters } from '../../../../src/base/counters.ts';
-import type { TxnId } from '../../../../src/base/ids.ts';
-import { key } from '../../../../src/base/span.ts';
+import { Counters } from '../../../../base/counters.ts';
+import type { TxnId } from '../../../../base/ids.ts';
+import { key } from '../../../../base/span.ts';
 
 const COUNT = 100;
 

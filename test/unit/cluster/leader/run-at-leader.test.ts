@@ -9,14 +9,14 @@ import type {
   RangeReply,
   RunRequest,
 } from '../../../../cluster/protocol/requests.ts';
-import type { AttemptId, TxnId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { TS_ZERO } from '../../../../src/base/timestamp.ts';
-import { thenMaybe } from '../../../../src/base/maybe-promise.ts';
-import type { KvTxn } from '../../../../src/base/kv/kv-client.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import type { AttemptId, TxnId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
+import type { Key } from '../../../../base/span.ts';
+import { TS_ZERO } from '../../../../base/timestamp.ts';
+import { thenMaybe } from '../../../../base/maybe-promise.ts';
+import type { KvTxn } from '../../../../base/kv/kv-client.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');

@@ -1,6 +1,6 @@
 /** Tests the choice of the best leader for a range. */
 import { expect, it } from 'vitest';
-import { nodeId, rangeId } from '../../../../src/base/ids.ts';
+import { nodeId, rangeId } from '../../../../base/ids.ts';
 import type { LedRange } from '../../../../cluster/placement/leader-choice.ts';
 import { betterLeader, nextLeader } from '../../../../cluster/placement/leader-choice.ts';
 

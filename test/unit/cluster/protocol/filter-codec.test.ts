@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { readRequest, writeRequest } from '../../../../cluster/protocol/request-codec.ts';
-import { ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
-import { key, pointSpan } from '../../../../src/base/span.ts';
-import { TS_ZERO } from '../../../../src/base/timestamp.ts';
-import type { FilteredRead } from '../../../../src/base/kv/read-filter.ts';
+import { ByteReader, ByteWriter } from '../../../../base/bytes.ts';
+import { key, pointSpan } from '../../../../base/span.ts';
+import { TS_ZERO } from '../../../../base/timestamp.ts';
+import type { FilteredRead } from '../../../../base/kv/read-filter.ts';
 
 function encoded(filters: readonly FilteredRead['filter'][], looksBack?: boolean): Buffer {
   const spans = filters.map((filter, i) => ({ ...pointSpan(key(String(i))), filter }));

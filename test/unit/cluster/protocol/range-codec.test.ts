@@ -5,10 +5,10 @@ import fc from 'fast-check';
 import { unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import type { RangeReply, RangeRequest } from '../../../../cluster/protocol/requests.ts';
-import { NODE_ID_MAX } from '../../../../src/base/ids.ts';
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
-import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
-import type { Key } from '../../../../src/base/span.ts';
+import { NODE_ID_MAX } from '../../../../base/ids.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../../../base/bytes.ts';
+import { allOf, packRows } from '../../../../base/packed-rows.ts';
+import type { Key } from '../../../../base/span.ts';
 import type { BodyCodec } from '../../../../cluster/transport/body-codec.ts';
 import { MESSAGES } from '../../../../cluster/protocol/peer-messages.ts';
 

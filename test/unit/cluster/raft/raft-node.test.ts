@@ -5,8 +5,8 @@ import type { Configuration } from '../../../../cluster/raft/quorum.ts';
 import { RaftNode } from '../../../../cluster/raft/raft-node.ts';
 import type { RaftOptions, RaftStart } from '../../../../cluster/raft/raft-options.ts';
 import type { Ready } from '../../../../cluster/raft/ready.ts';
-import { Counters } from '../../../../src/base/counters.ts';
-import { nodeId } from '../../../../src/base/ids.ts';
+import { Counters } from '../../../../base/counters.ts';
+import { nodeId } from '../../../../base/ids.ts';
 
 const [ME, A, B] = [nodeId(1), nodeId(2), nodeId(3)];
 const TICKS = 5;

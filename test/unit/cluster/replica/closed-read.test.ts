@@ -7,12 +7,12 @@ import { describe, expect, it } from 'vitest';
 import type { LogPosition, RangeReply } from '../../../../cluster/protocol/requests.ts';
 import { decodeCommand } from '../../../../cluster/replica/command.ts';
 import { readClosed } from '../../../../cluster/replica/closed-read.ts';
-import type { AttemptId, TxnId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { addMs } from '../../../../src/base/timestamp.ts';
+import type { AttemptId, TxnId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { addMs } from '../../../../base/timestamp.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const KEYS: readonly Key[] = ['a', 'b', 'c'].map((name) => key(`\x10\x01\x05${name}`));

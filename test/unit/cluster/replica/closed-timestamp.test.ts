@@ -5,9 +5,9 @@
 import { expect, it } from 'vitest';
 import { ClosedTimestamp } from '../../../../cluster/replica/closed-timestamp.ts';
 import { RangeState } from '../../../../cluster/replica/range-state.ts';
-import { nodeId, rangeId } from '../../../../src/base/ids.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { nodeId, rangeId } from '../../../../base/ids.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts';
 
 const at = (n: number): Timestamp => n as Timestamp;

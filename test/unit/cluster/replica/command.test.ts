@@ -11,10 +11,10 @@ import {
   decodeCommand,
   encodeCommand,
 } from '../../../../cluster/replica/command.ts';
-import { ByteDecodeError, ByteWriter } from '../../../../src/base/bytes.ts';
-import type { AttemptId, TxnId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { ByteDecodeError, ByteWriter } from '../../../../base/bytes.ts';
+import type { AttemptId, TxnId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { TransferredLocks } from '../../../../cluster/replica/transferred-locks.ts';
 import { NO_LOCKS } from '../../../../cluster/replica/transferred-locks.ts';
 

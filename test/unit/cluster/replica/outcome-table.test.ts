@@ -4,12 +4,12 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
-import type { AttemptId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
-import { TICKS_PER_MS } from '../../../../src/base/timestamp.ts';
+import { ByteReader, ByteWriter } from '../../../../base/bytes.ts';
+import type { AttemptId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
+import { TICKS_PER_MS } from '../../../../base/timestamp.ts';
 import type { Outcome } from '../../../../cluster/replica/outcome-table.ts';
 import { OutcomeTable } from '../../../../cluster/replica/outcome-table.ts';
 

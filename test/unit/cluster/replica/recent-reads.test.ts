@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { RecentReads } from '../../../../cluster/leader/reads/recent-reads.ts';
 import { seededRandom } from '../../../../src/app/sim/world.ts';
-import type { TxnId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { TS_MAX, addMs } from '../../../../src/base/timestamp.ts';
+import type { TxnId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TS_MAX, addMs } from '../../../../base/timestamp.ts';
 
 const KEYS = 40;
 const at = (ts: number): Timestamp => ts as Timestamp;

@@ -1,10 +1,10 @@
 /** Tests the leader's side of a range on a single replica: reads, locks, votes and decisions. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { PrepareRequest, RangeReply } from '../../../../cluster/protocol/requests.ts';
-import type { AttemptId, TxnId } from '../../../../src/base/ids.ts';
-import { must } from '../../../../src/base/assert.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
+import type { AttemptId, TxnId } from '../../../../base/ids.ts';
+import { must } from '../../../../base/assert.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
 import {
   KEY_MAX,
   KEY_MIN,
@@ -12,10 +12,10 @@ import {
   keyAfter,
   pointSpan,
   existenceCheckOf,
-} from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { TS_ZERO, addMs } from '../../../../src/base/timestamp.ts';
-import { tablePrefix } from '../../../../src/base/kv/keyspace.ts';
+} from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TS_ZERO, addMs } from '../../../../base/timestamp.ts';
+import { tablePrefix } from '../../../../base/kv/keyspace.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');

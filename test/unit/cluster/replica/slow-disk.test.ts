@@ -1,11 +1,11 @@
 /** Tests changes to a range that happen while a request is waiting for the disk. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { RangeReply, Unrouted } from '../../../../cluster/protocol/requests.ts';
-import type { TxnId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import type { TxnId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const row = (name: string): Key => key(`\x10\x01\x05${name}`);

@@ -1,7 +1,7 @@
 /** Tests commits that wait for free space on a small disk. */
 import { expect, it } from 'vitest';
 import { DiskMonitor } from '../../../../cluster/space/disk-monitor.ts';
-import { nodeId } from '../../../../src/base/ids.ts';
+import { nodeId } from '../../../../base/ids.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const MIB = 2 ** 20;

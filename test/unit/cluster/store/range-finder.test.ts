@@ -1,8 +1,8 @@
 /** Tests looking up ranges by key on a node that has replicas of only some ranges. */
 import { expect, it } from 'vitest';
 import { RangeFinder } from '../../../../cluster/store/range-finder.ts';
-import type { Span } from '../../../../src/base/span.ts';
-import { key } from '../../../../src/base/span.ts';
+import type { Span } from '../../../../base/span.ts';
+import { key } from '../../../../base/span.ts';
 
 const span = (text: string): Span => ({ start: key(text.charAt(0)), end: key(text.charAt(1)) });
 const range = (text: string) => ({ text, state: { descriptor: span(text) } });

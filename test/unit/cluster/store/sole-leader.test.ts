@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { LeaderState } from '../../../../cluster/leader/leader-state.ts';
 import type { ReservationEnv } from '../../../../cluster/leader/reservations/reservation-table.ts';
 import { leadsEverything } from '../../../../cluster/store/sole-leader.ts';
-import type { Span } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../src/base/span.ts';
+import type { Span } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
 
 interface Range {
   readonly state: { readonly descriptor: Span };

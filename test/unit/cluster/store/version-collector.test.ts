@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import type { CollectedRange } from '../../../../cluster/store/version-collector.ts';
 import { VersionCollector } from '../../../../cluster/store/version-collector.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type {
   CollectCursor,
   CollectStep,

@@ -2,7 +2,7 @@
 import { serialize } from 'pg-protocol';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseIp } from '../../../../src/base/ip-address.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
 import { RawClient, fieldsOf } from '../../../e2e/raw-client.ts';
 import type { LocalServer } from '../../../support/local-server.ts';
 import { startLocalServer } from '../../../support/local-server.ts';

@@ -1,6 +1,6 @@
 /** Tests the parsing and matching of pg_hba.conf rules, and the errors for invalid ones. */
 import { describe, expect, it } from 'vitest';
-import { parseIp, parseRange } from '../../../../src/base/ip-address.ts';
+import { parseIp, parseRange } from '../../../../base/ip-address.ts';
 import type { Caller } from '../../../../src/app/pgwire/login/access-rules.ts';
 import { securityProblemOf, ruleFor } from '../../../../src/app/pgwire/login/access-rules.ts';
 import { parseHba } from '../../../../src/app/pgwire/login/hba-file.ts';

@@ -1,6 +1,6 @@
 /** Checks that failed password attempts delay later logins from the same address only. */
 import { expect, it } from 'vitest';
-import { parseIp } from '../../../../src/base/ip-address.ts';
+import { parseIp } from '../../../../base/ip-address.ts';
 import { LoginThrottle } from '../../../../src/app/pgwire/login/login-throttle.ts';
 
 it('the login delay for an address grows with each failure, and resets after a quiet minute', () => {

@@ -16,10 +16,10 @@ import {
   issueForNode,
 } from '../../../../src/app/host/certificates/issue-certificate.ts';
 import type { IssuedPair } from '../../../../src/app/host/certificates/issue-certificate.ts';
-import { NodeCertificates } from '../../../../src/base/env/node/net/node-certificates.ts';
-import { startTls } from '../../../../src/base/env/node/net/tcp-dialer.ts';
-import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
-import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
+import { NodeCertificates } from '../../../../base/env/node/net/node-certificates.ts';
+import { startTls } from '../../../../base/env/node/net/tcp-dialer.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
+import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { RawClient, fieldsOf } from '../../../e2e/raw-client.ts';
 import type { LocalServer } from '../../../support/local-server.ts';

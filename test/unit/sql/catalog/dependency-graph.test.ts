@@ -3,8 +3,8 @@ import { describe, expect, it, vi } from 'vitest';
 import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { encodeSchemaVersion } from '../../../../sql/catalog/store/schema-version.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import type { KvClient, KvTxn } from '../../../../src/base/kv/kv-client.ts';
-import { SINCE } from '../../../../src/base/version.ts';
+import type { KvClient, KvTxn } from '../../../../base/kv/kv-client.ts';
+import { SINCE } from '../../../../base/version.ts';
 import {
   deleteAll,
   editCatalog,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { run } from '../../../../src/base/steps.ts';
+import { run } from '../../../../base/steps.ts';
 import {
   decodeDescriptor,
   encodeDescriptor,

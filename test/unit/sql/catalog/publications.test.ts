@@ -1,7 +1,7 @@
 /** How several publications together send a table's changes, and refusals at a node with a stale cache. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import { must } from '../../../../src/base/assert.ts';
-import { run } from '../../../../src/base/steps.ts';
+import { must } from '../../../../base/assert.ts';
+import { run } from '../../../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import type { Publishing } from '../../../../sql/catalog/publications.ts';
 import { publishingOf } from '../../../../sql/catalog/publications.ts';

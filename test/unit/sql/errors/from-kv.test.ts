@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { fromKv } from '../../../../sql/errors/from-kv.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
 
 it.each([
   ['conflict', '40001'],

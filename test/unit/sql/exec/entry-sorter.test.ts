@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { EntrySorter } from '../../../../sql/exec/indexes/entry-sorter.ts';
-import { allOf, unpacked } from '../../../../src/base/packed-rows.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { run } from '../../../../src/base/steps.ts';
+import { allOf, unpacked } from '../../../../base/packed-rows.ts';
+import type { Key } from '../../../../base/span.ts';
+import { run } from '../../../../base/steps.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 
 /** Many of these keys are equal or are prefixes of each other. */

@@ -3,7 +3,7 @@
  * or each comparison.
  */
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { run } from '../../../../src/base/steps.ts';
+import { run } from '../../../../base/steps.ts';
 import { drain } from '../../../../sql/exec/operator.ts';
 import { RowsOperator } from '../../../../sql/exec/operators/row-operators.ts';
 import { SortOperator } from '../../../../sql/exec/operators/sort-operator.ts';

@@ -8,7 +8,7 @@ import type { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type { CallOutcome, OffloadedCall } from '../../../../sql/functions/offloaded-call.ts';
 import { evaluateOffloaded } from '../../../../sql/functions/offloaded-call.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { allOf, packRows } from '../../../../src/base/packed-rows.ts';
+import { allOf, packRows } from '../../../../base/packed-rows.ts';
 import { LocalTxn } from '../../../support/local-kv-txn.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 

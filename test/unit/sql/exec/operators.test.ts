@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { run } from '../../../../src/base/steps.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { run } from '../../../../base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import { EvaluationWait } from '../../../../sql/exec/evaluation-wait.ts';
 import type { ExecPorts, Operator } from '../../../../sql/exec/operator.ts';
 import { drain } from '../../../../sql/exec/operator.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { run } from '../../../../src/base/steps.ts';
+import { run } from '../../../../base/steps.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../../../sql/exec/operator.ts';
 
 it('yields more often when rows are written than when they are read', async () => {

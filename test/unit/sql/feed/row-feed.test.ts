@@ -5,7 +5,7 @@ import { RowFeed } from '../../../../sql/feed/row-feed.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { withBulkSizes } from '../../../../src/app/sim/small-bulk.ts';
-import { addMs, type Timestamp } from '../../../../src/base/timestamp.ts';
+import { addMs, type Timestamp } from '../../../../base/timestamp.ts';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 function describeChange({ kind, table, old, row }: RowChange): string {

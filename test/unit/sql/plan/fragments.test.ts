@@ -10,7 +10,7 @@ import {
 } from '../../../../sql/functions/aggregates/aggregates.ts';
 import { supportsPartialAggregation } from '../../../../sql/functions/aggregates/partial-aggregates.ts';
 import { decodeProgram } from '../../../../sql/plan/fragments/fragment-codec.ts';
-import { ByteReader } from '../../../../src/base/bytes.ts';
+import { ByteReader } from '../../../../base/bytes.ts';
 import { Setting } from '../../../sim/setting.ts';
 
 it('the serialized fields of aggregate states are stable', () => {

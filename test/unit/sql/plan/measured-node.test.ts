@@ -1,13 +1,13 @@
 /** Tests the times that EXPLAIN ANALYZE reports. */
 import { expect, it } from 'vitest';
-import { run } from '../../../../src/base/steps.ts';
-import type { Steps } from '../../../../src/base/steps.ts';
+import { run } from '../../../../base/steps.ts';
+import type { Steps } from '../../../../base/steps.ts';
 import type { Frame } from '../../../../sql/plan/frame.ts';
 import type { Batch, Operator } from '../../../../sql/exec/operator.ts';
 import { explained } from '../../../../sql/plan/explain/explained.ts';
 import { measured } from '../../../../sql/plan/explain/measured-node.ts';
 import type { PlanNode } from '../../../../sql/plan/plan-node.ts';
-import { Meter, Usage } from '../../../../src/base/kv/meter.ts';
+import { Meter, Usage } from '../../../../base/kv/meter.ts';
 
 let nowMs = 0;
 const clock = { monotonicMs: (): number => nowMs };

@@ -12,9 +12,9 @@ import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { UTF8 } from '../../../../sql/types/text/encoding.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { withBulkSizes } from '../../../../src/app/sim/small-bulk.ts';
-import { tableSpan } from '../../../../src/base/kv/keyspace.ts';
-import { spanContains, type Span } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { tableSpan } from '../../../../base/kv/keyspace.ts';
+import { spanContains, type Span } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { linesOf, makeHarness, virtualEnv } from '../../../support/sql-harness.ts';
 
 /** Describes pgoutput's messages in short lines. Key columns have a star, and Begin and Commit are left out. */

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteDecodeError } from '../../../../src/base/bytes.ts';
+import { ByteDecodeError } from '../../../../base/bytes.ts';
 import type { ValueColumn } from '../../../../sql/rowcodec/row-value.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../../../sql/rowcodec/row-value.ts';
 import { listArray } from '../../../../sql/types/arrays/array.ts';

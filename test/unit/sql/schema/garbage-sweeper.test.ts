@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { garbageKey } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { encodeGarbage } from '../../../../sql/catalog/store/descriptor-codec.ts';
 import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
-import { nodeId } from '../../../../src/base/ids.ts';
+import { nodeId } from '../../../../base/ids.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 
 const COUNT = 2100;

@@ -1,7 +1,7 @@
 /** Checks that the SCRAM verifier of a password follows RFC 5802. */
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { run } from '../../../../src/base/steps.ts';
+import { run } from '../../../../base/steps.ts';
 import { verifierOf } from '../../../../sql/objects/role/passwords.ts';
 
 const SALT = Uint8Array.from({ length: 16 }, (_, i) => i * 7);

@@ -1,7 +1,7 @@
 /** Tests REINDEX when index entries and rows disagree, as they may after a recovery. */
 import { expect, it } from 'vitest';
-import type { Key } from '../../../../src/base/span.ts';
-import { TABLES_SPAN } from '../../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../../base/span.ts';
+import { TABLES_SPAN } from '../../../../base/kv/keyspace.ts';
 import type { LocalKv } from '../../../support/local-kv.ts';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 

@@ -1,7 +1,7 @@
 /** Tests how a time given to AS OF SYSTEM TIME maps to an HLC timestamp. */
 import { describe, expect, it } from 'vitest';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { TICKS_PER_MS, addMs } from '../../../../src/base/timestamp.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TICKS_PER_MS, addMs } from '../../../../base/timestamp.ts';
 import { timestampIfPast } from '../../../../sql/session/run/as-of-time.ts';
 import { microsOfTimestamp } from '../../../../sql/session/session-env.ts';
 

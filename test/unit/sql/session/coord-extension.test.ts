@@ -1,7 +1,7 @@
 /** The `coord` extension in restores and copies, in an older cluster, and over the days in which outcomes expire. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { SINCE } from '../../../../src/base/version.ts';
+import { SINCE } from '../../../../base/version.ts';
 import { restoringHarness } from '../../../support/local-backups.ts';
 import type { LocalKv } from '../../../support/local-kv.ts';
 import type { Harness } from '../../../support/sql-harness.ts';

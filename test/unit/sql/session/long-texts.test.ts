@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { RowEnv } from '../../../../sql/compile/row-env.ts';
 import { findLongLists } from '../../../../sql/parser/grammar/long-lists.ts';
 import { scan } from '../../../../sql/parser/lexer/scanner.ts';
-import { runToCompletion } from '../../../../src/base/work.ts';
+import { runToCompletion } from '../../../../base/work.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { StatementNames } from '../../../../sql/session/catalog/table-lookup.ts';
 import {

@@ -4,17 +4,13 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import type { Work } from '../../../../src/base/work.ts';
-import { must } from '../../../../src/base/assert.ts';
-import { Counters } from '../../../../src/base/counters.ts';
-import type {
-  ProgramRunner,
-  RowProgram,
-  SchemaListener,
-} from '../../../../src/base/kv/kv-client.ts';
-import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
-import { nodeRandom } from '../../../../src/base/env/node/node-random.ts';
-import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
+import type { Work } from '../../../../base/work.ts';
+import { must } from '../../../../base/assert.ts';
+import { Counters } from '../../../../base/counters.ts';
+import type { ProgramRunner, RowProgram, SchemaListener } from '../../../../base/kv/kv-client.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
+import { nodeRandom } from '../../../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';

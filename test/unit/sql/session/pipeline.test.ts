@@ -1,11 +1,11 @@
 /** Tests the cancellation of pipelined statements. */
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
-import type { LatestGet } from '../../../../src/base/kv/kv-client.ts';
-import { Counters } from '../../../../src/base/counters.ts';
-import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
-import { nodeRandom } from '../../../../src/base/env/node/node-random.ts';
-import { nodeScheduler } from '../../../../src/base/env/node/node-scheduler.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import type { LatestGet } from '../../../../base/kv/kv-client.ts';
+import { Counters } from '../../../../base/counters.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
+import { nodeRandom } from '../../../../base/env/node/node-random.ts';
+import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';

@@ -1,6 +1,6 @@
 /** Checks that an extended-protocol statement that hits a serialization conflict at commit is retried transparently. */
 import { expect, it } from 'vitest';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Harness } from '../../../support/sql-harness.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';

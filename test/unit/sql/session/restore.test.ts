@@ -5,10 +5,10 @@ import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { BuildLock } from '../../../../sql/objects/table/indexes/index-build.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { BackupError } from '../../../../src/base/kv/backups.ts';
-import { TABLES_SPAN } from '../../../../src/base/kv/keyspace.ts';
-import { KvError } from '../../../../src/base/kv/kv-errors.ts';
-import { addMs } from '../../../../src/base/timestamp.ts';
+import { BackupError } from '../../../../base/kv/backups.ts';
+import { TABLES_SPAN } from '../../../../base/kv/keyspace.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { addMs } from '../../../../base/timestamp.ts';
 import { restoringHarness } from '../../../support/local-backups.ts';
 import type { LocalKv } from '../../../support/local-kv.ts';
 import {

@@ -1,6 +1,6 @@
 /** Checks that session state and row batches count against the node's memory budget, and are released again. */
 import { afterEach, expect, it } from 'vitest';
-import { installHeapGauge } from '../../../../src/base/heap-gauge.ts';
+import { installHeapGauge } from '../../../../base/heap-gauge.ts';
 import { budgetWithin } from '../../../../src/app/node/memory-shares.ts';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';

@@ -2,7 +2,7 @@
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 import { compileKeyDecoder, encodeKeyPiece } from '../../../../sql/rowcodec/row-key.ts';
 import { compileRowEncoder } from '../../../../sql/rowcodec/row-value.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';

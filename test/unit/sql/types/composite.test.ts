@@ -9,7 +9,7 @@ import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { namedRowType } from '../../../../sql/types/user-types.ts';
 import { BOOL, INT4, TEXT } from '../../../../sql/types/sql-type.ts';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 
 const NAME = { oid: 20_000, schema: 'public', name: 'pair' };
 const N = { id: 1, name: 'n', type: INT4 };

@@ -1,6 +1,6 @@
 /** Checks that two datums are identical, and have the same identity key, if and only if their text forms are equal. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../../../src/base/assert.ts';
+import { must } from '../../../../base/assert.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { identityKey, isIdentical } from '../../../../sql/types/identity.ts';
 import { typeByName } from '../../../../sql/types/type-registry.ts';

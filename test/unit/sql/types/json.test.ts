@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 import { compileKeyDecoder, encodeKeyPiece } from '../../../../sql/rowcodec/row-key.ts';
 import { containsJsonb } from '../../../../sql/functions/json/jsonb-containment.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';

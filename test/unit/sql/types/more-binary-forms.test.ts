@@ -7,8 +7,8 @@ import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
 import { typeByName } from '../../../../sql/types/type-registry.ts';
 import { decodeText, encodeText } from '../../../../sql/types/text-format.ts';
-import { must } from '../../../../src/base/assert.ts';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { must } from '../../../../base/assert.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 
 describe('binary forms of more types', () => {
   it.each([

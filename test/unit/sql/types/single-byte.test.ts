@@ -1,6 +1,6 @@
 /** Checks that the binary format of the type `"char"` is its single byte. */
 import { expect, it } from 'vitest';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 import { decodeBinary, encodeBinary } from '../../../../sql/types/binary-format.ts';
 import { CHAR } from '../../../../sql/types/sql-type.ts';
 

@@ -6,7 +6,7 @@ import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { TSQUERY, TSVECTOR } from '../../../../sql/types/modules/text-search.ts';
 import { parseQuery } from '../../../../sql/types/search/tsquery-parser.ts';
 import { encodeText } from '../../../../sql/types/text-format.ts';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { vectorUpdater } from '../../../../sql/functions/search/update-trigger.ts';
 import { columnOfText } from '../../../../sql/types/column-text.ts';

@@ -1,7 +1,7 @@
 /** Checks how the backup format handles damage, gaps, wrong keys, failed writes and rival writers. */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../../../src/base/assert.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { must } from '../../../../base/assert.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { sha256 } from '../../../../storage/backup/encryption.ts';
 import type { ScrubPosition } from '../../../../storage/backup/point-check.ts';
 import { checkPoint } from '../../../../storage/backup/point-check.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteDecodeError } from '../../../../src/base/bytes.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { ByteDecodeError } from '../../../../base/bytes.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { decodeVersions, encodeVersions } from '../../../../storage/codec/version-codec.ts';
 
 const version = fc.record({

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ByteWriter } from '../../../../src/base/bytes.ts';
-import { allOf, packRows, unpacked } from '../../../../src/base/packed-rows.ts';
-import type { Key } from '../../../../src/base/span.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
+import { allOf, packRows, unpacked } from '../../../../base/packed-rows.ts';
+import type { Key } from '../../../../base/span.ts';
 import { packBlocks } from '../../../../storage/codec/row-block.ts';
 import { encodeRows, encodeWrite } from '../../../../storage/codec/write-chunk.ts';
 

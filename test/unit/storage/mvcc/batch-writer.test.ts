@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
 import { BatchWriter } from '../../../../storage/mvcc/maintenance/batch-writer.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extents/extent-engine.ts';
-import { bulkSizes } from '../../../../src/base/bulk-sizes.ts';
+import { bulkSizes } from '../../../../base/bulk-sizes.ts';
 import { GarbageLists } from '../../../../storage/mvcc/maintenance/garbage-list.ts';
 import { HeadCache } from '../../../../storage/mvcc/cache/head-cache.ts';
 import { ManualScheduler } from '../../../support/manual-scheduler.ts';

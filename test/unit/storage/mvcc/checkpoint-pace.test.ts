@@ -1,6 +1,6 @@
 /** Tests how a checkpoint spreads its work over time. */
 import { describe, expect, it } from 'vitest';
-import type { Scheduler } from '../../../../src/base/env/env.ts';
+import type { Scheduler } from '../../../../base/env/env.ts';
 import { CheckpointPacer } from '../../../../storage/mvcc/maintenance/checkpoint-pace.ts';
 
 function sleeper(): { readonly scheduler: Scheduler; readonly slept: () => number } {

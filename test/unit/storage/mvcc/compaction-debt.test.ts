@@ -1,7 +1,7 @@
 /** Tests which parts of a large engine are compacted, and how much at a time. */
 import { expect, it } from 'vitest';
-import type { Key } from '../../../../src/base/span.ts';
-import { indexPrefix, tableSpan } from '../../../../src/base/kv/keyspace.ts';
+import type { Key } from '../../../../base/span.ts';
+import { indexPrefix, tableSpan } from '../../../../base/kv/keyspace.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { CompactionDebt } from '../../../../storage/mvcc/maintenance/compaction-debt.ts';
 import { headKey, historyPrefix } from '../../../../storage/mvcc/mvcc-key.ts';

@@ -3,11 +3,11 @@
  * invalidates the cache.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import { isPromise } from '../../../../src/base/maybe-promise.ts';
-import type { Key, Span } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import { isPromise } from '../../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
 import type { MvccScanOptions, MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import { SlowEngine } from '../../../support/slow-engine.ts';

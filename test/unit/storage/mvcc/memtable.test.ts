@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter, pointSpan } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { TS_ZERO } from '../../../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter, pointSpan } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../../base/timestamp.ts';
 import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
 import type { TableCursor } from '../../../../storage/mvcc/memtable/entry-blocks.ts';
 import { isPoint, Memtable } from '../../../../storage/mvcc/memtable/memtable.ts';

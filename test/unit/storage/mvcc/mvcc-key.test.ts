@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { AttemptId } from '../../../../src/base/ids.ts';
-import { makeAttemptId, nodeId } from '../../../../src/base/ids.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import { prefixEnd } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../../src/base/timestamp.ts';
+import type { AttemptId } from '../../../../base/ids.ts';
+import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
+import type { Key } from '../../../../base/span.ts';
+import { prefixEnd } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TS_MAX } from '../../../../base/timestamp.ts';
 import {
   decodeHead,
   decodeHistoryKey,

@@ -1,9 +1,9 @@
 /** Tests that frequent short reads load row pages, and that those pages include the writes made during the load. */
 import { describe, expect, it } from 'vitest';
-import { makeAttemptId, nodeId, rangeId } from '../../../../src/base/ids.ts';
-import { isPromise } from '../../../../src/base/maybe-promise.ts';
-import type { Key } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { makeAttemptId, nodeId, rangeId } from '../../../../base/ids.ts';
+import { isPromise } from '../../../../base/maybe-promise.ts';
+import type { Key } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
 import { stagedKey } from '../../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';

@@ -1,11 +1,11 @@
 /** Tests the cache of row pages: what it keeps from a scan, when it evicts, and its size limit. */
 import { describe, expect, it } from 'vitest';
-import { packRows, unpacked } from '../../../../src/base/packed-rows.ts';
-import type { Key, Span } from '../../../../src/base/span.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { packRows, unpacked } from '../../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../../base/span.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extents/extent-engine.ts';
-import { bulkSizes } from '../../../../src/base/bulk-sizes.ts';
+import { bulkSizes } from '../../../../base/bulk-sizes.ts';
 import type { MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
 import { scanPacked } from '../../../../storage/mvcc/scan/packed-scan.ts';

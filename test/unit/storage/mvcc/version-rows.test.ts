@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { AttemptId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { TS_MAX } from '../../../../src/base/timestamp.ts';
+import type { AttemptId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { TS_MAX } from '../../../../base/timestamp.ts';
 import type { VersionId } from '../../../../storage/mvcc/memtable/version-rows.ts';
 import { NO_ROW, RowVersion, VersionRows } from '../../../../storage/mvcc/memtable/version-rows.ts';
 

@@ -1,7 +1,7 @@
 /** Tests Raft log recovery from corruption, from crashes while segments are released, and on a full disk. */
 import { describe, expect, it } from 'vitest';
-import { rangeId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { rangeId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { LogAppend, OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
 import { crc32 } from '../../../../storage/codec/checksum.ts';
@@ -13,7 +13,7 @@ import {
   encodeSegmentHeader,
 } from '../../../../storage/raftlog/segment-header.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
-import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../../src/app/sim/world.ts';
 
 const RANGE = rangeId(1);

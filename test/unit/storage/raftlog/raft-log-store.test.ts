@@ -1,8 +1,8 @@
 /** Tests the contract of `RaftLogStore`: when appends resolve, how much I/O they cost, and how the log is closed. */
 import { describe, expect, it, vi } from 'vitest';
-import { rangeId } from '../../../../src/base/ids.ts';
-import type { RangeId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
+import { rangeId } from '../../../../base/ids.ts';
+import type { RangeId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type {
   LogAppend,
   LogOptions,
@@ -18,7 +18,7 @@ import { SegmentPool, segmentName, segmentNumber } from '../../../../storage/raf
 import { ChecksumIndex } from '../../../../storage/codec/checksum-index.ts';
 import { crc32 } from '../../../../storage/codec/checksum.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
-import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../../src/app/sim/world.ts';
 import { ManualScheduler, settle } from '../../../support/manual-scheduler.ts';
 

@@ -1,8 +1,8 @@
 /** Checks that trimming the Raft log frees its files, and loses nothing that a restart needs. */
 import { expect, it } from 'vitest';
-import { rangeId } from '../../../../src/base/ids.ts';
-import type { Timestamp } from '../../../../src/base/timestamp.ts';
-import { nodeClock } from '../../../../src/base/env/node/node-clock.ts';
+import { rangeId } from '../../../../base/ids.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import type { LogOptions, OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';

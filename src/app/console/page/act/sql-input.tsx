@@ -3,7 +3,7 @@
  * line browse the history.
  */
 import { useState } from 'preact/hooks';
-import { hidePasswords } from '../../../../base/hide-passwords.ts';
+import { hidePasswords } from '../../../../../base/hide-passwords.ts';
 
 const HISTORY_MAX = 100;
 const ROWS_MAX = 10;

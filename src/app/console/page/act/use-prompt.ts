@@ -2,7 +2,7 @@
  * The state of the SQL prompt. The SQL tab and the Live tab show the same prompt, so a transaction continues in both.
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { hidePasswords } from '../../../../base/hide-passwords.ts';
+import { hidePasswords } from '../../../../../base/hide-passwords.ts';
 import { messageOf } from '../net/requests.ts';
 import type { Login } from '../net/sql-session.ts';
 import { LoginRefusal } from '../net/sql-session.ts';

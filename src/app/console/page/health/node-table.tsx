@@ -1,5 +1,5 @@
 /** The current values of each node. A value is marked if a finding is about it, or if it is far above the others. */
-import { medianOf } from '../../../../base/median.ts';
+import { medianOf } from '../../../../../base/median.ts';
 import type { ClusterMetrics } from '../../api.ts';
 import type { Condition, NodeHealth } from '../../health/health-api.ts';
 import { formatBytes, formatMs, formatNumber } from '../parts/format.ts';

@@ -1,6 +1,6 @@
 /** A statement in a list. It is shortened so that its tables and conditions stay visible. */
 import { useMemo } from 'preact/hooks';
-import { shortenStatement } from '../../../../base/shorten-statement.ts';
+import { shortenStatement } from '../../../../../base/shorten-statement.ts';
 
 const LENGTH_MAX = 200;
 

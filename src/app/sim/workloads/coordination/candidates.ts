@@ -3,7 +3,7 @@
  * lowest create revision at the revision of the response. So no revision has two leaders.
  */
 import type { KeyValue } from '../../../../../sql/coord/keys/key-requests.ts';
-import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { reached } from '../../../../../base/sim-hooks/probe.ts';
 import type { Headed, LeaderKey, LeaseWithTtl } from '../../../etcd/etcd-api.ts';
 import { hasFailedWith, inCallback, requireEqual } from './coord-run.ts';
 import { failureOf } from './etcd-nodes.ts';

@@ -3,9 +3,9 @@
  * at the end, against the complete history of the tables.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { must } from '../../../../base/assert.ts';
-import type { Random } from '../../../../base/env/env.ts';
-import { addMs, type Timestamp } from '../../../../base/timestamp.ts';
+import { must } from '../../../../../base/assert.ts';
+import type { Random } from '../../../../../base/env/env.ts';
+import { addMs, type Timestamp } from '../../../../../base/timestamp.ts';
 import { outcomeOf, type ClientOutcome, type SimClient } from '../../client.ts';
 import type { Machine } from '../../cluster.ts';
 import type { Result } from '../../collecting-sink.ts';

@@ -1,5 +1,5 @@
 /** A workload for the `coord` extension: leases, locks, fencing, counters, transaction outcomes and watches. */
-import type { Random } from '../../../../base/env/env.ts';
+import type { Random } from '../../../../../base/env/env.ts';
 import type { SimClient } from '../../client.ts';
 import type { Workload } from '../../workload.ts';
 import { coordWorkload, type CoordClients, type CoordRun, type Role } from './coord-run.ts';

@@ -1,7 +1,7 @@
 /** Runs etcd's services on every simulated node, and calls them without a socket. */
 import { BOOTSTRAP } from '../../../../../sql/catalog/roles/roles-descriptor.ts';
-import { KvError } from '../../../../base/kv/kv-errors.ts';
-import type { MaybePromise } from '../../../../base/maybe-promise.ts';
+import { KvError } from '../../../../../base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../../../base/maybe-promise.ts';
 import type { EtcdApi, EtcdCall } from '../../../etcd/etcd-api.ts';
 import { EtcdError } from '../../../etcd/etcd-error.ts';
 import { EtcdServices } from '../../../etcd/services/etcd-services.ts';

@@ -1,5 +1,5 @@
 /** A workload for etcd's API: keys, transactions, compaction, watches, leases, locks and elections. */
-import type { Random } from '../../../../base/env/env.ts';
+import type { Random } from '../../../../../base/env/env.ts';
 import type { Workload } from '../../workload.ts';
 import { Candidates } from './candidates.ts';
 import { coordWorkload, requireThat } from './coord-run.ts';

@@ -3,8 +3,8 @@
  * versions by etcd's rules. Keys and values are strings here, so that a difference is readable.
  */
 import type * as etcd from '../../../../../sql/coord/keys/key-requests.ts';
-import { must } from '../../../../base/assert.ts';
-import { asBuffer } from '../../../../base/bytes.ts';
+import { must } from '../../../../../base/assert.ts';
+import { asBuffer } from '../../../../../base/bytes.ts';
 import type { TableHistory } from './table-history.ts';
 
 export interface KeyRow {

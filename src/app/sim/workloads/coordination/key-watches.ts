@@ -3,8 +3,8 @@
  * resumes at other nodes. Each response must bring a watch exactly up to the revision in its header.
  */
 import type { KeyRange } from '../../../../../sql/coord/keys/key-requests.ts';
-import { must } from '../../../../base/assert.ts';
-import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { must } from '../../../../../base/assert.ts';
+import { reached } from '../../../../../base/sim-hooks/probe.ts';
 import type { ResponseStream, WatchRequest, WatchResponse } from '../../../etcd/etcd-api.ts';
 import { inCallback, requireEqual, requireThat } from './coord-run.ts';
 import { failureOf } from './etcd-nodes.ts';

@@ -1,5 +1,5 @@
 /** Checks that leases last as long as their holders were promised, that they end, and that nothing outlives them. */
-import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { reached } from '../../../../../base/sim-hooks/probe.ts';
 import type { SimClient } from '../../client.ts';
 import { requireThat, shown, type CoordRun } from './coord-run.ts';
 import type { TableHistory } from './table-history.ts';

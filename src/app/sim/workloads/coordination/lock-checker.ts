@@ -1,5 +1,5 @@
 /** Checks the history of the locks and their queues, and of the table that one lock fences. */
-import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { reached } from '../../../../../base/sim-hooks/probe.ts';
 import { requireThat, shown, type CoordRun } from './coord-run.ts';
 import type { LeaseChecker } from './lease-checker.ts';
 import type { TableHistory } from './table-history.ts';

@@ -3,7 +3,7 @@
  * TTL, also inside a transaction, and then continues as if nothing had happened.
  */
 import { SQLSTATE } from '../../../../../sql/errors/sqlstate.ts';
-import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { reached } from '../../../../../base/sim-hooks/probe.ts';
 import type { SimClient } from '../../client.ts';
 import { attempt, firstValue, hasFailedWith, requireCommits, type CoordRun } from './coord-run.ts';
 import type { HeldLease, LeaseChecker } from './lease-checker.ts';

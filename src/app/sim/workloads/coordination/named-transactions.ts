@@ -3,7 +3,7 @@
  * transaction with an unknown outcome is sometimes repeated under the same name.
  */
 import { SQLSTATE } from '../../../../../sql/errors/sqlstate.ts';
-import { reached } from '../../../../base/sim-hooks/probe.ts';
+import { reached } from '../../../../../base/sim-hooks/probe.ts';
 import type { SimClient } from '../../client.ts';
 import { attempt, firstValue, hasFailedWith, type CoordRun } from './coord-run.ts';
 import { requireCommits, requireEqual } from './coord-run.ts';

@@ -2,9 +2,9 @@
 import { FIRST_KEYS } from '../../../../../sql/catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../../../../../sql/catalog/store/descriptor-codec.ts';
 import { codecOf, type TableCodec } from '../../../../../sql/exec/tables/table-codec.ts';
-import { must } from '../../../../base/assert.ts';
-import { spanContains, type Key } from '../../../../base/span.ts';
-import { TS_MAX, TS_ZERO } from '../../../../base/timestamp.ts';
+import { must } from '../../../../../base/assert.ts';
+import { spanContains, type Key } from '../../../../../base/span.ts';
+import { TS_MAX, TS_ZERO } from '../../../../../base/timestamp.ts';
 import type { CommitLog } from '../../feeds/commit-log.ts';
 import type { WorkloadContext } from '../../workload.ts';
 

@@ -2,8 +2,8 @@
  * The transactions of the `predicates` workload. Random blocks cover many kinds of reads. Application patterns repeat
  * the same statements and write what they have read, so that the nodes can learn from them.
  */
-import { must } from '../../../../base/assert.ts';
-import type { Random } from '../../../../base/env/env.ts';
+import { must } from '../../../../../base/assert.ts';
+import type { Random } from '../../../../../base/env/env.ts';
 import type { Condition } from './conditions.ts';
 import { EVERY_ROW, and, compare, drawCondition, oneOf } from './conditions.ts';
 import type { ObservedSession } from './observed-session.ts';

@@ -2,8 +2,8 @@
  * Random WHERE conditions on the table `tasks`, each as SQL and as a function for the model. In the SQL, an integer in
  * braces is a value that the client sends either as a literal or as a parameter.
  */
-import { must } from '../../../../base/assert.ts';
-import type { Random } from '../../../../base/env/env.ts';
+import { must } from '../../../../../base/assert.ts';
+import type { Random } from '../../../../../base/env/env.ts';
 import type { Row, Tables } from './tables.ts';
 import { POINTS, STATES, TASK_IDS, TEAMS } from './tables.ts';
 

@@ -1,6 +1,6 @@
 /** Sends the statements of one transaction of the `predicates` workload, and records the responses. */
 import { SqlError } from '../../../../../sql/errors/sql-error.ts';
-import { must } from '../../../../base/assert.ts';
+import { must } from '../../../../../base/assert.ts';
 import type { SimClient } from '../../client.ts';
 import type { Result } from '../../collecting-sink.ts';
 import type { WorkloadContext } from '../../workload.ts';

@@ -8,7 +8,7 @@
  * inserts a receipt, which shows at the end whether it committed. Receipts have distinct keys and cause no conflicts.
  */
 import { replayFailureOf } from '../../../../../sql/session/conflicts/replay-failure.ts';
-import type { Random } from '../../../../base/env/env.ts';
+import type { Random } from '../../../../../base/env/env.ts';
 import type { SimClient } from '../../client.ts';
 import { outcomeOf } from '../../client.ts';
 import type { Workload, WorkloadContext } from '../../workload.ts';

@@ -1,5 +1,5 @@
 /** The statements of the `predicates` workload. Each has its SQL text and a function that runs it on the model. */
-import { must } from '../../../../base/assert.ts';
+import { must } from '../../../../../base/assert.ts';
 import type { Condition } from './conditions.ts';
 import { teamOf } from './conditions.ts';
 import type { Row, Tables } from './tables.ts';

@@ -1,6 +1,6 @@
 /** Takes snapshots of both databases that must contain the same transactions. */
 import { randomBytes } from 'node:crypto';
-import { must } from '../../../../base/assert.ts';
+import { must } from '../../../../../base/assert.ts';
 import type { Link } from '../link.ts';
 import { LINK_PREFIX, hasApplied } from '../link.ts';
 import type { Migration } from '../migration.ts';

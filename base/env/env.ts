@@ -1,6 +1,6 @@
 /**
  * The ports through which all code below the composition root accesses time, randomness, timers, the network and
- * logging. The real implementations are in `src/base/env/node`, and the simulated ones in `src/app/sim`. The disk has
+ * logging. The real implementations are in `base/env/node`, and the simulated ones in `src/app/sim`. The disk has
  * two separate ports: `Disk` (disk.ts) and `Engine` (under `storage`).
  */
 import type { Counters } from '../counters.ts';
