@@ -177,7 +177,17 @@ module.exports = {
     only(
       'import',
       '^src/app/import/',
-      '^(base/|src/app/(client|import)/|sql/parser/print/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
+      '^(base/|src/app/(client|import|terminal)/|sql/parser/print/print\\.ts|node_modules/(saxes|@types|yauzl)|[a-z_/]+$)',
+    ),
+    only(
+      'migrate',
+      '^src/app/migrate/',
+      '^(base/|src/app/(client|migrate|terminal)/|sql/(errors/|parser/|routines/body-nodes\\.ts|replication/lsn\\.ts)|node_modules/@types|[a-z_/]+$)',
+    ),
+    only(
+      'terminal',
+      '^src/app/terminal/',
+      `^(${BASICS}|src/app/terminal/|node_modules/(get-east-asian-width|@types)|process$)`,
     ),
     only('page', '^src/app/console/page/', '^(base/|src/app/console/|node_modules/(preact|uplot))'),
     {

@@ -14,7 +14,7 @@ import { SlowestFiles } from './test/support/slowest-files.ts';
 const TOO_SLOW = [
   'test/golden/sql/{local-long,waiting-*}.test.ts',
   'test/unit/bench/**/*.test.ts',
-  'test/unit/{base/sorted-map,bin/migrate,sql/types/json,storage/engine/damage}.test.ts',
+  'test/unit/{base/sorted-map,migrate/migrate,sql/types/json,storage/engine/damage}.test.ts',
   'test/unit/cluster/{gateway/write-buffer,gateway/write-spill,replica/outcome-table}.test.ts',
   'test/unit/console/prompt.test.ts',
   'test/unit/history/metrics-history.test.ts',

@@ -3,7 +3,7 @@
  * and how to fix it.
  */
 import { QuorateError } from '../../../base/errors.ts';
-import { printable, quoteForMessage } from './printable.ts';
+import { printable, quoteForMessage } from '../terminal/printable.ts';
 
 export interface FileLocation {
   readonly line: number;

@@ -7,7 +7,7 @@ import { checkUnambiguous, findType } from './columns/column-type.ts';
 import type { Converter, Reading } from './columns/column-value.ts';
 import { ValueFault, converterTo } from './columns/column-value.ts';
 import { ImportError } from './import-error.ts';
-import { quoteForMessage } from './printable.ts';
+import { quoteForMessage } from '../terminal/printable.ts';
 import type { Survey, SurveyedColumn } from './survey.ts';
 import type { ExistingTable, TableColumn, TableName } from './load/target-table.ts';
 import { printTableName } from './load/target-table.ts';

@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { RowSource } from './cell.ts';
 import { signNote } from './columns/column-type.ts';
 import type { ImportPlan, PlannedColumn } from './import-plan.ts';
-import { printable, quoteForMessage } from './printable.ts';
+import { printable, quoteForMessage } from '../terminal/printable.ts';
 import type { Survey } from './survey.ts';
 import { printTableName } from './load/target-table.ts';
 

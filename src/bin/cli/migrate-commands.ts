@@ -86,7 +86,7 @@ const CUT_OVER_FLAGS = {
 
 export type CutOverFlags = FlagValues<typeof CUT_OVER_FLAGS> & MigrateFlags;
 
-const implementation = () => import('../commands/migrate/run-step.ts');
+const implementation = () => import('../commands/migrate.ts');
 
 export const MIGRATE: CommandDefinition = {
   name: 'migrate',

@@ -19,7 +19,7 @@ import { verifyArchive } from '../../../storage/backup/verify.ts';
 import { droppedIndexOf } from '../../app/backup/full-scan.ts';
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import { NodeBackupPorts } from '../../app/host/stores/node-backup-ports.ts';
-import { printable } from '../../app/import/printable.ts';
+import { printable } from '../../app/terminal/printable.ts';
 import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
 import { nodeRandom } from '../../../base/env/node/node-random.ts';
 import { BackupError } from '../../../base/kv/backups.ts';
@@ -27,7 +27,7 @@ import type { VerifyFlags } from '../cli/backup-commands.ts';
 import type { BackupStoreValues } from '../cli/backup-flags.ts';
 import { backupSettingsOf } from '../cli/backup-flags.ts';
 import { printEscaped } from './backup-statement.ts';
-import { describeError } from './sql/error-report.ts';
+import { describeError } from '../../app/terminal/error-report.ts';
 
 export function listDirectly(location: string, flags: BackupStoreValues): Promise<number> {
   return withArchive(location, flags, async (archive) => {

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WireClient } from '../../app/client/wire-client.ts';
-import { printable } from '../../app/import/printable.ts';
-import type { ProgressLine } from '../../app/import/progress-line.ts';
+import { printable } from '../../app/terminal/printable.ts';
+import type { ProgressLine } from '../../app/terminal/progress-line.ts';
 import { must } from '../../../base/assert.ts';
 import { parseBackupLocation } from '../../../base/kv/backup-location.ts';
 import type { Connector } from './connect/connector.ts';

@@ -5,14 +5,14 @@
 import process from 'node:process';
 import { quoteLiteral } from '../../../sql/parser/print/print.ts';
 import type { QueryResult } from '../../app/client/wire-client.ts';
-import { printable } from '../../app/import/printable.ts';
-import { ProgressLine } from '../../app/import/progress-line.ts';
+import { printable } from '../../app/terminal/printable.ts';
+import { ProgressLine } from '../../app/terminal/progress-line.ts';
 import type { ClusterFlags } from '../cli/cluster-flags.ts';
 import type { WatchedJob } from './backup-progress.ts';
 import { findActiveJob, showProgress } from './backup-progress.ts';
 import { Connector } from './connect/connector.ts';
 import { Interruption } from './interruption.ts';
-import { describeError } from './sql/error-report.ts';
+import { describeError } from '../../app/terminal/error-report.ts';
 import { printResult } from './sql/result-table.ts';
 
 /** The options of a WITH clause. Those that are false or undefined are left out. */

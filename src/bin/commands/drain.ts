@@ -10,13 +10,13 @@ import { isFromEnvironment } from '../../app/client/connection-parameters.ts';
 import { isLocked } from '../../app/host/directory/directory-lock.ts';
 import { readConfig } from '../../app/host/directory/node-file.ts';
 import { makeRequest } from '../../app/host/directory/operator-requests.ts';
-import { printable } from '../../app/import/printable.ts';
+import { printable } from '../../app/terminal/printable.ts';
 import { ConfigError, decodeConfig } from '../../app/node/config.ts';
 import { membersOf } from '../../app/node/members.ts';
 import type { ClusterFlags } from '../cli/cluster-flags.ts';
 import { UsageError } from '../cli/flag-parser.ts';
 import { Connector } from './connect/connector.ts';
-import { describeError } from './sql/error-report.ts';
+import { describeError } from '../../app/terminal/error-report.ts';
 import { quoteForShell } from './sql/psql-command.ts';
 import { nodeRows } from './status/sql-source.ts';
 

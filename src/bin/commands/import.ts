@@ -6,10 +6,10 @@ import process from 'node:process';
 import { DATE_ORDERS } from '../../app/import/columns/dates.ts';
 import type { ImportOptions } from '../../app/import/import-file.ts';
 import { importFile } from '../../app/import/import-file.ts';
-import { ProgressLine } from '../../app/import/progress-line.ts';
+import { ProgressLine } from '../../app/terminal/progress-line.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { Connector } from './connect/connector.ts';
-import { describeError } from './sql/error-report.ts';
+import { describeError } from '../../app/terminal/error-report.ts';
 import type { ImportFlags } from '../cli/client-commands.ts';
 
 export async function runImport(file: string, values: ImportFlags): Promise<number> {

@@ -10,7 +10,7 @@ import { QuorateError } from '../../../base/errors.ts';
 import type { NodeAddress } from './connect/cluster-name.ts';
 import { ConnectError, isAboutLogin } from './connect/connect-error.ts';
 import type { Connector } from './connect/connector.ts';
-import { describeError } from './sql/error-report.ts';
+import { describeError } from '../../app/terminal/error-report.ts';
 
 interface MemberStatus {
   readonly replicas: number;

@@ -10,13 +10,13 @@ import { isLocked } from '../../app/host/directory/directory-lock.ts';
 import { knownNodes, listedNodes } from '../../app/host/directory/host-nodes.ts';
 import { belongsToRemovedNode, readConfig } from '../../app/host/directory/node-file.ts';
 import { addNodeLikeLast } from '../../app/host/supervisor/add-node.ts';
-import { printable } from '../../app/import/printable.ts';
+import { printable } from '../../app/terminal/printable.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { NODE_ID_MAX } from '../../../base/ids.ts';
 import type { NodeAction, NodeFlags } from '../cli/cluster-commands.ts';
 import { Connector } from './connect/connector.ts';
 import { MemberSql } from './member-sql.ts';
-import { alignColumns } from './output.ts';
+import { alignColumns } from '../../app/terminal/output.ts';
 
 interface Target {
   readonly sql: MemberSql;

@@ -2,8 +2,8 @@
  * Tests what `quorate migrate --check` reports about functions, locales, keys and roles. replication.test.ts runs it.
  */
 import { expect, it } from 'vitest';
-import { checkMoney } from '../../../src/bin/commands/migrate/check/locale-checks.ts';
-import { Session } from '../../../src/bin/commands/migrate/server.ts';
+import { checkMoney } from '../../../src/app/migrate/check/locale-checks.ts';
+import { Session } from '../../../src/app/migrate/server.ts';
 import { quorate } from '../../support/command-line.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import type { Servers } from './servers.ts';

@@ -4,7 +4,7 @@
  */
 import { beforeAll, expect, it, vi } from 'vitest';
 import { must } from '../../../base/assert.ts';
-import { Queries, Session } from '../../../src/bin/commands/migrate/server.ts';
+import { Queries, Session } from '../../../src/app/migrate/server.ts';
 import { quorate, runCommandLine } from '../../support/command-line.ts';
 import type { Database, Servers } from './servers.ts';
 

@@ -2,7 +2,7 @@
 import type { Random } from '../../../base/env/env.ts';
 import { ImportError } from '../../../src/app/import/import-error.ts';
 import { importFile } from '../../../src/app/import/import-file.ts';
-import { ProgressLine } from '../../../src/app/import/progress-line.ts';
+import { ProgressLine } from '../../../src/app/terminal/progress-line.ts';
 import { sampleFile, analyzeSample } from '../../support/import-samples.ts';
 import { zipFile } from '../../support/zip-file.ts';
 import { mutateBytes, mutateText, pick } from './mutate.ts';

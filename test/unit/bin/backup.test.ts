@@ -2,7 +2,7 @@
 import process from 'node:process';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
-import { ProgressLine } from '../../../src/app/import/progress-line.ts';
+import { ProgressLine } from '../../../src/app/terminal/progress-line.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';

@@ -7,7 +7,7 @@ import { WireClient } from '../../../src/app/client/wire-client.ts';
 import type { ImportOptions, ImportEnvironment } from '../../../src/app/import/import-file.ts';
 import { importFile } from '../../../src/app/import/import-file.ts';
 import { ImportRecord } from '../../../src/app/import/load/import-record.ts';
-import { ProgressLine } from '../../../src/app/import/progress-line.ts';
+import { ProgressLine } from '../../../src/app/terminal/progress-line.ts';
 import { sampleFile } from '../../support/import-samples.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';

@@ -3,7 +3,7 @@ import type { ColumnProfile } from './column-profile.ts';
 import { FIRST_PARTS } from './dates.ts';
 import { ImportError } from '../import-error.ts';
 import type { FileLocation } from '../import-error.ts';
-import { quoteForMessage } from '../printable.ts';
+import { quoteForMessage } from '../../terminal/printable.ts';
 
 export interface FoundType {
   /** The type as written in `CREATE TABLE`. */

@@ -21,7 +21,7 @@ import {
   usualNameShare,
 } from './header-heuristics.ts';
 import { ImportError } from '../import-error.ts';
-import { quoteForMessage } from '../printable.ts';
+import { quoteForMessage } from '../../terminal/printable.ts';
 import { isMissing, readBoolean } from '../columns/words.ts';
 
 /** How many rows to search for the column name below the title of a single-column file. */

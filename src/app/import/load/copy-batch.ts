@@ -4,7 +4,7 @@ import type { Row } from '../cell.ts';
 import { ImportError } from '../import-error.ts';
 import type { ImportPlan } from '../import-plan.ts';
 import { convertRow } from '../import-plan.ts';
-import { printable } from '../printable.ts';
+import { printable } from '../../terminal/printable.ts';
 import { printTableName } from './target-table.ts';
 
 /** Batches are limited in size, because each is held in memory both here and on the node. */

@@ -2,7 +2,7 @@
 import type { WireClient } from '../../client/wire-client.ts';
 import { quoteIdentifier } from '../../../../sql/parser/print/print.ts';
 import { ImportError } from '../import-error.ts';
-import { quoteForMessage } from '../printable.ts';
+import { quoteForMessage } from '../../terminal/printable.ts';
 
 export interface TableName {
   /**

@@ -23,7 +23,7 @@ import { QuorateError } from '../../../../base/errors.ts';
 import { isOwnMachine } from '../../../../base/ip-address.ts';
 import type { ClusterFlags } from '../../cli/cluster-flags.ts';
 import { DEMO_DIR } from '../../cli/defaults.ts';
-import { warn } from '../output.ts';
+import { warn } from '../../../app/terminal/output.ts';
 
 export interface ClusterName {
   readonly parameters: ConnectionParameters;

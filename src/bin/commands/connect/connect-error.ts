@@ -3,7 +3,7 @@ import type { Address } from '../../../app/client/connection-parameters.ts';
 import { isFromEnvironment } from '../../../app/client/connection-parameters.ts';
 import type { ConnectOptions } from '../../../app/client/login.ts';
 import { socketPathOf } from '../../../app/client/login.ts';
-import { printable } from '../../../app/import/printable.ts';
+import { printable } from '../../../app/terminal/printable.ts';
 import { QuorateError } from '../../../../base/errors.ts';
 import { withPort } from '../../../../base/ip-address.ts';
 import type { ClusterName } from './cluster-name.ts';

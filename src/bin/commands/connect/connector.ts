@@ -7,7 +7,7 @@ import type { ConnectOptions, OpenSession } from '../../../app/client/login.ts';
 import { logIn } from '../../../app/client/login.ts';
 import { passwordInFile } from '../../../app/client/password-file.ts';
 import { WireClient } from '../../../app/client/wire-client.ts';
-import { warn } from '../output.ts';
+import { warn } from '../../../app/terminal/output.ts';
 import type { ClusterFlags } from '../../cli/cluster-flags.ts';
 import type { ClusterName, NamingOptions, NodeAddress } from './cluster-name.ts';
 import { addressOrigin, addressesNamedBy, nameCluster } from './cluster-name.ts';

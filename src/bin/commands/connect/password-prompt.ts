@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import process from 'node:process';
 import readline from 'node:readline';
 import tty from 'node:tty';
-import { printable } from '../../../app/import/printable.ts';
+import { printable } from '../../../app/terminal/printable.ts';
 
 /** Returns undefined if there is no terminal, or if the user enters nothing. */
 export async function promptForPassword(label: string): Promise<string | undefined> {

@@ -2,7 +2,7 @@
  * The words `help`, `exit` and `quit` at the interactive prompt, by the rules of psql. They are commands only between
  * statements. Inside a statement they may be names, so they stay part of it and the user gets a hint.
  */
-import type { StatementSplitter } from './statement-splitter.ts';
+import type { StatementSplitter } from '../../../app/client/statement-splitter.ts';
 
 export const PROMPT_HELP = String.raw`You are using "quorate sql", a small SQL shell. End each statement with a semicolon.
 Type:  \q, exit or quit   to leave, or press Ctrl-D

@@ -1,7 +1,7 @@
 /** Prints the result of a statement to standard output. */
 import process from 'node:process';
 import type { QueryResult } from '../../../app/client/wire-client.ts';
-import { alignColumns, displayWidth, printableLines } from '../output.ts';
+import { alignColumns, displayWidth, printableLines } from '../../../app/terminal/output.ts';
 
 /** psql's `-A`, `-t` and `-q`. */
 export interface ResultFormat {

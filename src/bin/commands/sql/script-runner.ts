@@ -2,16 +2,16 @@
 import { isUtf8 } from 'node:buffer';
 import process from 'node:process';
 import type { WireClient } from '../../../app/client/wire-client.ts';
-import { printable } from '../../../app/import/printable.ts';
-import { printableLines } from '../output.ts';
-import { describeError, lineOfError } from './error-report.ts';
+import { printable } from '../../../app/terminal/printable.ts';
+import { printableLines } from '../../../app/terminal/output.ts';
+import { describeError, lineOfError } from '../../../app/terminal/error-report.ts';
 import { PROMPT_HELP, replyToWord } from './prompt-words.ts';
 import type { ResultFormat } from './result-table.ts';
 import { printResult } from './result-table.ts';
 import type { ScriptReader } from './script-reader.ts';
 import { SCRIPT_TEXT_BYTES_MAX, ScriptError, tooLong } from './script-reader.ts';
-import type { ScriptItem } from './statement-splitter.ts';
-import { StatementSplitter } from './statement-splitter.ts';
+import type { ScriptItem } from '../../../app/client/statement-splitter.ts';
+import { StatementSplitter } from '../../../app/client/statement-splitter.ts';
 
 export interface Script {
   /** Supplies the statements, and the data of `COPY FROM STDIN`. */

@@ -1,7 +1,7 @@
 /** `quorate sql`: a SQL shell for machines without psql. It runs `-c` and `-f` in order, or else standard input. */
 import fs from 'node:fs';
 import process from 'node:process';
-import { printable } from '../../../app/import/printable.ts';
+import { printable } from '../../../app/terminal/printable.ts';
 import { ConfigError } from '../../../app/node/config.ts';
 import type { SQL_FLAGS } from '../../cli/client-commands.ts';
 import type { CommandInput } from '../../cli/definition.ts';

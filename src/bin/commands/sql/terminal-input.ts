@@ -2,7 +2,7 @@
 import process from 'node:process';
 import readline from 'node:readline';
 import type { WireClient } from '../../../app/client/wire-client.ts';
-import { printable } from '../../../app/import/printable.ts';
+import { printable } from '../../../app/terminal/printable.ts';
 import type { ScriptRunner } from './script-runner.ts';
 
 const HISTORY_LINES = 1000;

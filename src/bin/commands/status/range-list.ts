@@ -1,9 +1,9 @@
 /** Combines the ranges that the nodes report with the tables that the user may see, and formats them. */
 import type { NodeStatus, RangeStatus } from '../../../app/admin/status.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
-import { printable } from '../../../app/import/printable.ts';
+import { printable } from '../../../app/terminal/printable.ts';
 import { KEY_MAX, KEY_MIN, formatKey } from '../../../../base/span.ts';
-import { alignColumns } from '../output.ts';
+import { alignColumns } from '../../../app/terminal/output.ts';
 import { queryWithin } from './sql-source.ts';
 
 /** A table's part of a range. A bound is null if the range extends to that end of the table. */

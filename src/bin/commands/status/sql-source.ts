@@ -13,7 +13,7 @@ import { QuorateError } from '../../../../base/errors.ts';
 import { addressOrigin } from '../connect/cluster-name.ts';
 import { ConnectError, codeOf, formatAddress } from '../connect/connect-error.ts';
 import type { Connector } from '../connect/connector.ts';
-import { describeError } from '../sql/error-report.ts';
+import { describeError } from '../../../app/terminal/error-report.ts';
 import type { StatusSource, Survey } from './survey.ts';
 
 export interface NodeRow {

@@ -4,7 +4,7 @@ import { diagnose } from '../../../app/admin/diagnose.ts';
 import type { Finding, Verdict } from '../../../app/admin/findings.ts';
 import { verdictOf } from '../../../app/admin/findings.ts';
 import { NO_RESPONSE } from '../../../app/admin/status.ts';
-import { printable } from '../../../app/import/printable.ts';
+import { printable } from '../../../app/terminal/printable.ts';
 import { QuorateError } from '../../../../base/errors.ts';
 import type { StatusFlags } from '../../cli/client-commands.ts';
 import { statusSourceOf } from './status-source.ts';

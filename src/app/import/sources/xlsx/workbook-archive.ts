@@ -6,7 +6,7 @@ import { SaxesParser } from 'saxes';
 import type { Entry, ZipFile } from 'yauzl';
 import { openPromise } from 'yauzl';
 import { ImportError } from '../../import-error.ts';
-import { quoteForMessage } from '../../printable.ts';
+import { quoteForMessage } from '../../../terminal/printable.ts';
 
 const PARTS_MAX = 10_000;
 /** Maximum compression ratio. Real sheets are repetitive, but do not compress this well. */

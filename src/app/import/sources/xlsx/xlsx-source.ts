@@ -2,7 +2,7 @@
 import type { RowSource } from '../../cell.ts';
 import { isFilled } from '../../cell.ts';
 import { ImportError } from '../../import-error.ts';
-import { quoteForMessage } from '../../printable.ts';
+import { quoteForMessage } from '../../../terminal/printable.ts';
 import { WorkbookArchive } from './workbook-archive.ts';
 import { SheetRows } from './sheet-rows.ts';
 import type { Sheet, Workbook } from './workbook.ts';
