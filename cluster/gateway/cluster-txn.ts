@@ -58,7 +58,7 @@ import { getKeys } from './reads/range-gets.ts';
 import type { CommitInput } from './commit/participants.ts';
 import { ReadSet } from './reads/read-set.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
-import { TxnReservations, isTrusted } from './reservations/txn-reservations.ts';
+import { TxnReservations } from './reservations/txn-reservations.ts';
 import { usesOf } from './table-uses.ts';
 import type { Change } from './reads/revalidation.ts';
 import { revalidate } from './reads/revalidation.ts';
@@ -310,7 +310,9 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
         fences: () => this.fences.fencesToCheck(table),
         onRead: (part) => {
           if (reader !== undefined) this.#reservations?.afterBatch(reader, part);
-          if (!isTrusted(reader)) this.reads.addSpan(part, options.filter);
+          // The TXN-22 mutant leaves reserved reads out of the read set.
+          if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined) return;
+          this.reads.addSpan(part, options.filter);
         },
         check: (reply) => this.check(reply),
       },
@@ -331,7 +333,9 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
       reader && this.#reservations?.beforeGet(reader, keys, this.fences.fencesToCheck(table));
     // The keys join the read set afterwards, because they must not keep the snapshot from moving.
     return thenMaybe(reserving, () => {
-      if (!isTrusted(reader)) this.reads.addPoints(keys, filter);
+      if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined)
+        return this.#valuesOf(keys, table);
+      this.reads.addPoints(keys, filter);
       return this.#valuesOf(keys, table);
     });
   }

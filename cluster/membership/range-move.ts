@@ -73,8 +73,8 @@ async function enterJoint(
   if (voters.filter((node) => able.includes(node)).length * 2 <= voters.length) {
     return 'a majority of the new voters has not caught up';
   }
-  const isAtOnce = isBroken('RAFT-6') && voters.includes(ports.self);
-  const joint = { replicas: voters, outgoing: isAtOnce ? [] : replicas, learners: [] };
+  const outgoing = isBroken('RAFT-6') && voters.includes(ports.self) ? [] : replicas;
+  const joint = { replicas: voters, outgoing, learners: [] };
   return (await change(range, joint)) ? undefined : 'the range lost its leader';
 }
 

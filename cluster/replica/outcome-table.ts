@@ -16,6 +16,7 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ByteDecodeError } from '../../base/bytes.ts';
 import type { AttemptId } from '../../base/ids.ts';
 import { attemptCounter, attemptNode, attemptTime, makeAttemptId, nodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS } from '../../base/timestamp.ts';
@@ -85,10 +86,9 @@ export class OutcomeTable {
 
   /**
    * Forgets the free outcomes below `horizon`, and returns their number. Plain outcomes are dropped by whole seconds,
-   * and held ones oldest first. `isEarly` also drops outcomes that must be kept, and is used only to break TXN-12 in
-   * the simulator.
+   * and held ones oldest first.
    */
-  forgetBelow(horizon: Timestamp, isEarly: boolean): number {
+  forgetBelow(horizon: Timestamp): number {
     let count = 0;
     for (const [second, plain] of this.#seconds) {
       if (second >= secondOf(horizon)) continue;
@@ -99,7 +99,7 @@ export class OutcomeTable {
     for (const [attemptId, outcome] of this.#detailed) {
       if (attemptTime(attemptId) >= horizon || kept.length === KEPT_SCAN_MAX) break;
       this.#detailed.delete(attemptId);
-      if (outcome.isFree || isEarly) count++;
+      if (outcome.isFree || isBroken('TXN-12')) count++;
       else kept.push([attemptId, outcome]);
     }
     // Move the kept outcomes to the end. Some are never freed, and would otherwise block the scan from reaching the

@@ -296,7 +296,7 @@ export class RangeState {
   }
 
   #forget(): void {
-    const forgotten = this.outcomes.forgetBelow(this.horizon, isBroken('TXN-12'));
+    const forgotten = this.outcomes.forgetBelow(this.horizon);
     if (forgotten > 0) reached('outcome: forgotten');
     for (const attemptId of this.staged.keys()) {
       if (attemptTime(attemptId) < this.horizon && !this.prepared.has(attemptId))

@@ -442,8 +442,8 @@ export class Replica {
     if (isLeaving && !isBroken('LEASE-2')) return false;
     const sentAt = this.raft.leaseQuorumSentAt();
     // The LEASE-5 mutant behaves as if the lease had been checked long before the read.
-    const earlierMs = isBroken('LEASE-5') ? 5 * settings.leaseMs : 0;
-    if (env.clock.monotonicMs() - earlierMs >= sentAt + settings.leaseMs) return false;
+    const leaseMs = isBroken('LEASE-5') ? 6 * settings.leaseMs : settings.leaseMs;
+    if (env.clock.monotonicMs() >= sentAt + leaseMs) return false;
     return !this.host.suspendWatch.hasJumpedSince(sentAt) || isBroken('LEASE-4');
   }
 

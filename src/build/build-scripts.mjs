@@ -12,6 +12,11 @@ import { write } from './build-modules.mjs';
  */
 const SHARED_ERRORS = 'quorate:errors';
 
+/** The import of a mutant check or a coverage probe. */
+const SIM_HOOK = /\/sim-hooks\//;
+/** The state that every hook reads, and the forms of a branch that the bundler should have removed. */
+const SIM_HOOK_REMAINS = /\b(mutantState|probeState|if \(!?false\b|(?<![=?]{2} )false (\?|&&) ).*/;
+
 const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/;
 
 /**
@@ -54,6 +59,7 @@ export async function buildScripts(dist, pageModuleIds) {
 async function buildScript(file, { exports, aliases, externals }) {
   const { output } = await build({
     ...entryOf(file, exports, [
+      { name: 'sim-hooks', transform: { filter: { code: SIM_HOOK }, handler: withoutSimHooks } },
       {
         name: 'libraries',
         // Replace this module, because it loads chevrotain with a top-level `await`, which a CommonJS script cannot
@@ -86,12 +92,24 @@ async function buildScript(file, { exports, aliases, externals }) {
   const [chunk] = output;
   const [line] = /^.*[^\0-\x7f].*$/m.exec(chunk.code) ?? [];
   if (line !== undefined) throw new Error(`${file} must be ASCII; use escapes in: ${line}`);
+  const [hook] = SIM_HOOK_REMAINS.exec(chunk.code) ?? [];
+  if (hook !== undefined) throw new Error(`${file} must not contain simulator hooks: ${hook}`);
   const head = '// Run by cached-script.js. Contains libraries: see NOTICES.txt in dist.';
   write(
     file,
     `${head}\n(function (exports, require, __filename, __dirname) {\n${chunk.code}\n})\n`,
   );
   return chunk;
+}
+
+/**
+ * Turns mutant checks and coverage probes into dead code, which the bundler removes together with the broken branches.
+ * `quorate sim` and the tests do not use the scripts, so they keep the hooks.
+ */
+function withoutSimHooks(code) {
+  const checked = code.replace(/(?<!function |\.)\bisBroken\([^()]+\)/g, 'false');
+  if (!code.includes('/sim-hooks/probe.js')) return checked;
+  return checked.replace(/(?<![.#])\breached\(/g, 'false && $&');
 }
 
 /**

@@ -10,7 +10,6 @@
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import {
@@ -346,11 +345,6 @@ export class TxnReservations {
     for (const rangeId of this.#ranges.keys()) router.castRelease(rangeId, this.#txn.txnId);
     this.#ranges.clear();
   }
-}
-
-/** Implements the mutant of TXN-22, which leaves reserved reads out of the read set. */
-export function isTrusted(reader: Reader | undefined): boolean {
-  return isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined;
 }
 
 function wantedBy(read: TrackedRead, filter: ReadFilter | undefined): Wanted | undefined {

@@ -81,9 +81,11 @@ export class Response {
 
   /** Returns whether a client could not tell the two responses apart. */
   isIdenticalTo(other: Response): boolean {
-    const ignoresCount = isBroken('TXN-21') && this.tag?.startsWith('UPDATE') === true;
     return (
-      (this.tag === other.tag || (ignoresCount && other.tag !== undefined)) &&
+      (this.tag === other.tag ||
+        (isBroken('TXN-21') &&
+          this.tag?.startsWith('UPDATE') === true &&
+          other.tag !== undefined)) &&
       areIdentical(this.#values, other.#values) &&
       hasSameContents(this.#columns, other.#columns) &&
       formatsAlike(this.#formatOfRows, other.#formatOfRows)

@@ -90,7 +90,7 @@ describe('OutcomeTable', () => {
               expect(() => table.decide(id, known)).toThrow('the attempt already has an outcome');
             }
           } else if (step.kind === 'forget') {
-            table.forgetBelow((step.second * SECOND) as Timestamp, false);
+            table.forgetBelow((step.second * SECOND) as Timestamp);
             for (const id of [...model.keys()])
               if (!table.has(id)) {
                 // Only outcomes that are free and below the horizon may be forgotten. Those without participants must
@@ -145,7 +145,7 @@ describe('OutcomeTable', () => {
     const again = decoded(encoded(table));
     for (let i = 0; i < 20_000; i++) expect(again.get(idAt(1, i))?.commitTs).toBe(i + 1);
     for (let i = 20_000; i < 21_000; i++) expect(again.has(idAt(1, i))).toBe(false);
-    expect(again.forgetBelow((2 * SECOND) as Timestamp, false)).toBe(20_000);
+    expect(again.forgetBelow((2 * SECOND) as Timestamp)).toBe(20_000);
     expect(again.has(idAt(1, 1))).toBe(false);
   });
 
@@ -156,12 +156,10 @@ describe('OutcomeTable', () => {
       isFree: false,
       participants: PARTICIPANTS,
     });
-    expect(table.forgetBelow((3 * SECOND) as Timestamp, false)).toBe(0);
+    expect(table.forgetBelow((3 * SECOND) as Timestamp)).toBe(0);
     table.free(idAt(1, 1));
     expect(table.get(idAt(1, 1))?.participants).toEqual(PARTICIPANTS);
-    expect(table.forgetBelow((3 * SECOND) as Timestamp, false)).toBe(1);
-    table.decide(idAt(1, 2), { commitTs: 5 as Timestamp, isFree: false, participants: undefined });
-    expect(table.forgetBelow((3 * SECOND) as Timestamp, true)).toBe(1);
+    expect(table.forgetBelow((3 * SECOND) as Timestamp)).toBe(1);
   });
 
   it('drops freed outcomes that follow thousands of unfreed ones', () => {
@@ -169,7 +167,7 @@ describe('OutcomeTable', () => {
     const outcome = { commitTs: 5 as Timestamp, participants: PARTICIPANTS };
     for (let i = 0; i < 5000; i++) table.decide(idAt(1, i), { ...outcome, isFree: false });
     table.decide(idAt(2, 1), { ...outcome, isFree: true });
-    for (const seconds of [3, 4]) table.forgetBelow((seconds * SECOND) as Timestamp, false);
+    for (const seconds of [3, 4]) table.forgetBelow((seconds * SECOND) as Timestamp);
     expect([table.has(idAt(1, 0)), table.has(idAt(2, 1))]).toEqual([true, false]);
   });
 
