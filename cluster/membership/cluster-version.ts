@@ -7,14 +7,16 @@
  *   counts only once this node has a membership record that is as new as the member's.
  * - The network refuses peers below the cluster version, such as an old program on an empty directory.
  *
+ * The number starts at `OLDEST_PEER_VERSION`, even if a member is still older. This node refuses such a member, and so
+ * does every peer that has heard this node's announcement.
+ *
  * The number only rises, so nodes need no agreement on it. Each takes the highest value that it has computed, stored,
  * heard from a peer or found in the membership record. Nodes may therefore see a rise at different times.
  */
 import type { NodeId } from '../../base/ids.ts';
-import { OLDEST_PEER_VERSION, RELEASE_VERSION, SINCE } from '../../base/version.ts';
-import type { AnnouncedVersions, MemberAnnouncement } from '../protocol/bodies/members.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
+import type { AnnouncedVersions } from '../protocol/bodies/members.ts';
 import type { MembershipManager } from './membership-manager.ts';
-import { clusterVersionIn } from './membership-record.ts';
 
 export type MembershipView = Pick<MembershipManager, 'current' | 'peers'>;
 
@@ -26,11 +28,11 @@ export class ClusterVersion {
   /** `stored` is the value of `current` that this node has last saved. */
   constructor(membership: MembershipView, stored = OLDEST_PEER_VERSION) {
     this.#membership = membership;
-    this.#known = stored;
+    this.#known = Math.max(stored, OLDEST_PEER_VERSION);
   }
 
   get current(): number {
-    return Math.max(this.#known, clusterVersionIn(this.#membership.current));
+    return Math.max(this.#known, this.#membership.current.clusterVersion ?? 0);
   }
 
   /** What this node announces. */
@@ -47,12 +49,7 @@ export class ClusterVersion {
     return Math.max(this.current, this.#announced.get(peer)?.release ?? 0);
   }
 
-  note(
-    peer: NodeId,
-    { versions, knowsRosters }: Pick<MemberAnnouncement, 'versions' | 'knowsRosters'>,
-  ): void {
-    const release = knowsRosters === true ? SINCE.membershipChanges : OLDEST_PEER_VERSION;
-    const announced = versions ?? { release, cluster: OLDEST_PEER_VERSION, record: 0 };
+  note(peer: NodeId, announced: AnnouncedVersions): void {
     this.#announced.set(peer, announced);
     this.#known = Math.max(this.#known, announced.cluster);
   }

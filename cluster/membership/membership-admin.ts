@@ -6,7 +6,6 @@ import type { NodeId } from '../../base/ids.ts';
 import { must } from '../../base/assert.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
-import { MembershipError } from '../../base/kv/membership-error.ts';
 import { acceptorsOf, isQuorum } from '../clock/acceptors.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
@@ -28,7 +27,6 @@ import {
   isBootstrapVersion,
 } from './membership-record.ts';
 import type { ClusterVersion } from './cluster-version.ts';
-import { SINCE } from '../../base/version.ts';
 
 export interface MembershipAdminPorts {
   readonly kv: Pick<KvClient, 'begin'>;
@@ -36,7 +34,6 @@ export interface MembershipAdminPorts {
   readonly clock: QuorumClock;
   readonly hlc: Hlc;
   readonly version: ClusterVersion;
-  readonly isUp: (peer: NodeId) => boolean;
 }
 
 const TXN_BYTES_MAX = 1 << 20;
@@ -81,8 +78,8 @@ export class MembershipAdmin {
   }
 
   /**
-   * Advances the membership record past its bootstrap version. Must be called before the first move or merge. From then
-   * on, version 2 can neither connect as a peer nor open this data.
+   * Advances the membership record past its bootstrap version. Must be called before the first move or merge,
+   * because the bootstrap version implies that every node has a replica of every range.
    */
   async leaveBootstrapVersion(): Promise<void> {
     if (!isBootstrapVersion(this.#ports.membership.current)) return;
@@ -130,17 +127,6 @@ export class MembershipAdmin {
   async #change(
     change: (membership: MembershipRecord) => MembershipRecord,
   ): Promise<MembershipRecord> {
-    // An older node that is down does not block the change, because it may be gone permanently. If it comes back, it is
-    // rejected until it has been upgraded.
-    const { membership, version, isUp } = this.#ports;
-    const older = membership.peers.filter(
-      (peer) => isUp(peer) && version.of(peer) < SINCE.membershipChanges,
-    );
-    if (older.length > 0) {
-      const nodes = older.join(', ');
-      const hint = 'Upgrade all nodes to this version first.';
-      throw new MembershipError('refused', `an older version is running on node ${nodes}`, hint);
-    }
     for (let tries = 1; ; tries++) {
       try {
         return await this.#tryChange(change);
@@ -164,8 +150,7 @@ export class MembershipAdmin {
       const before = membership.current;
       const changed = change(before);
       if (changed === before) return before;
-      const clusterVersion = Math.max(version.current, SINCE.membershipChanges);
-      const next = { ...changed, version: before.version + 1, clusterVersion };
+      const next = { ...changed, version: before.version + 1, clusterVersion: version.current };
       await txn.put(MEMBERSHIP_KEY, encodeMembership(next), undefined);
       await txn.commit();
       await membership.adopt(next);

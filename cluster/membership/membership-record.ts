@@ -10,7 +10,6 @@ import type { Key } from '../../base/span.ts';
 import { SYSTEM_SPAN } from '../../base/kv/keyspace.ts';
 import type { Acceptors } from '../clock/acceptors.ts';
 import { acceptorsOf, firstAcceptors } from '../clock/acceptors.ts';
-import { OLDEST_PEER_VERSION, SINCE } from '../../base/version.ts';
 
 export interface NodeAddress {
   readonly host: string;
@@ -32,10 +31,7 @@ export interface MembershipRecord {
   /** Default replication factor. A table can override it. */
   readonly copies: number;
   readonly acceptors: Acceptors;
-  /**
-   * The cluster version when the record was written. Version 3 does not set it, but preserves it when it changes the
-   * record.
-   */
+  /** The cluster version when the record was written. Absent in the bootstrap record and in those of version 3. */
   readonly clusterVersion?: number;
 }
 
@@ -65,12 +61,6 @@ export function bootstrapMembership(
  */
 export function isBootstrapVersion({ version }: MembershipRecord): boolean {
   return version === 0;
-}
-
-/** Returns the cluster version that the record proves. Only the bootstrap record admits nodes of version 2. */
-export function clusterVersionIn(membership: MembershipRecord): number {
-  if (isBootstrapVersion(membership)) return OLDEST_PEER_VERSION;
-  return membership.clusterVersion ?? SINCE.membershipChanges;
 }
 
 export function nodeIn({ nodes }: MembershipRecord, id: number): MemberNode | undefined {

@@ -23,8 +23,6 @@ export interface ControllerPorts {
   readonly knowledge: NodeKnowledge;
   readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
   readonly ask: (node: NodeId, request: SurveyRequest) => Promise<SurveyResponse | undefined>;
-  /** Returns false while a node may be running a release that supports neither moves nor merges. */
-  readonly mayAct: () => boolean;
   readonly isAutomatic: (range: RangeId) => boolean;
   /** Executes a step. Resolves to undefined on success, or else to the reason for the failure. */
   readonly carryOut: (step: Step) => Promise<string | undefined>;
@@ -68,14 +66,14 @@ export class Controller {
    * the controller.
    */
   async round(isLeading: () => boolean): Promise<void> {
-    const { env, knowledge, settings, mayAct } = this.#ports;
+    const { env, knowledge, settings } = this.#ports;
     const ended = this.#ended.length;
     const answers = await this.#surveyAllNodes();
     this.#ended = this.#ended.slice(ended);
     const ranges = this.#survey.ranges();
     const nodes = knowledge.nodesBy(answers);
     this.#nodes = bulletinOf(nodes, ranges);
-    if (!isLeading() || !mayAct()) return;
+    if (!isLeading()) return;
     // Remove leaving nodes only if every reply was based on the current membership record. A leader that did not yet
     // know that a node is leaving may have given it a replica after replying.
     if (haveMembershipVersion(answers, knowledge.membershipVersion)) {

@@ -39,7 +39,6 @@ import { SurveyResponder } from './survey.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
-import { SINCE } from '../../base/version.ts';
 
 export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfterMs'> {
   readonly env: Env;
@@ -178,7 +177,7 @@ export class Placement implements ClusterAdmin {
 
   /** Runs a controller round if this node leads the first range. Resolves to the pause in ms before the next call. */
   async #control(): Promise<number> {
-    const { env, store, transport, kv, admin, settings } = this.#ports;
+    const { env, store, transport, admin, settings } = this.#ports;
     const isLeading = (): boolean =>
       !this.#stopping.signal.aborted &&
       store.groupAt(KEY_MIN)?.replica.leaderState?.isServing === true;
@@ -191,7 +190,6 @@ export class Placement implements ClusterAdmin {
       settings,
       knowledge: this.#knowledge,
       ask: (node, request) => transport.ask(node, MESSAGES.placementSurvey, request),
-      mayAct: () => kv.clusterVersion() >= SINCE.membershipChanges,
       isAutomatic: (range) => store.newestAt(autoSplitMarkerKey(range)) !== undefined,
       carryOut: (step) => this.#failureOf(this.#carryOut(step)),
       removeNode: async (node, version) => {

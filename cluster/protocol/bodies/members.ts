@@ -23,12 +23,9 @@ export interface MemberAnnouncement {
   readonly life: Incarnation;
   /** The latest incarnation in which the sender has seen the receiver as a voting member. */
   readonly seen: Incarnation | undefined;
-  /** The sender's locality. Absent if none is configured or the sender runs an older version. */
+  /** The sender's locality. Absent if none is configured. */
   readonly locality?: string | undefined;
-  /** Sent since version 3, which needs it to recognize peers that support membership changes. */
-  readonly knowsRosters?: boolean;
-  /** Sent since version 4. */
-  readonly versions?: AnnouncedVersions;
+  readonly versions: AnnouncedVersions;
   /** True if the sender wants the receiver's announcement in reply. */
   readonly isAsking: boolean;
 }

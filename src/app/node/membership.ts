@@ -35,7 +35,6 @@ import { isLaterIncarnation, writeRecord } from './member-record.ts';
 import type { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
-import { OLDEST_PEER_VERSION } from '../../../base/version.ts';
 
 export interface MembershipPorts {
   readonly env: Env;
@@ -141,7 +140,7 @@ export class Membership {
     this.#ports.membership.onChange(() => this.#advanceVersion());
     // A peer that was unreachable may have missed a rise of the cluster version.
     this.#ports.transport.onPeerChange((peer, isUp) => {
-      const known = this.#announcements.get(peer)?.versions?.cluster;
+      const known = this.#announcements.get(peer)?.versions.cluster;
       if (isUp && known !== undefined && known < this.#appliedVersion) this.#announce(peer, false);
     });
     this.#advanceVersion();
@@ -312,7 +311,7 @@ export class Membership {
     const clusterVersion = version.current;
     if (clusterVersion > this.#appliedVersion) onVersion(clusterVersion);
     this.#appliedVersion = clusterVersion;
-    const stored = this.#record.clusterVersion ?? OLDEST_PEER_VERSION;
+    const stored = this.#record.clusterVersion ?? 0;
     if (!this.isVotingMember || clusterVersion <= stored) return;
     env.log.info({ clusterVersion }, 'member: the cluster version was raised');
     this.#saveLater({ clusterVersion });
@@ -356,7 +355,7 @@ export class Membership {
       if (seen !== undefined && isLaterIncarnation(seen, this.#incarnationSeenByPeers))
         this.#incarnationSeenByPeers = seen;
       if (state === 'member') this.#noteIncarnation(from, life);
-      this.#ports.version.note(from, heard);
+      this.#ports.version.note(from, heard.versions);
     }
     this.#noteLocality(from, heard.locality);
     if (
@@ -428,7 +427,6 @@ export class Membership {
       founders,
       life,
       isAsking,
-      knowsRosters: true,
       versions: this.#ports.version.own,
       seen: seen[peer],
       ...(this.#locality === undefined ? {} : { locality: this.#locality }),

@@ -324,7 +324,6 @@ export class QuorateNode {
       clock,
       hlc,
       version: this.version,
-      isUp: (peer) => this.#isUp(peer),
     });
   }
 

@@ -5,8 +5,7 @@ import { bootstrapMembership } from '../../../cluster/membership/membership-reco
 import { nodeId } from '../../../base/ids.ts';
 
 const [B, C] = [nodeId(2), nodeId(3)];
-const VERSION_3 = { knowsRosters: true };
-const version4 = (record = 0, cluster = 2) => ({ versions: { release: 4, cluster, record } });
+const runs = (release: number, record = 0, cluster = 4) => ({ release, cluster, record });
 
 function start(stored?: number) {
   const founders = [1, 2, 3].map((id) => ({ id, host: 'h', peerPort: id }));
@@ -21,52 +20,56 @@ function start(stored?: number) {
 
 it('is the lowest release of any member', () => {
   const { version, advanced } = start();
-  version.note(B, version4());
-  expect([advanced(), version.of(B), version.of(C)]).toEqual([2, 4, 2]);
-  version.note(C, {});
-  expect(advanced()).toBe(2);
-  version.note(C, VERSION_3);
-  expect(advanced()).toBe(3);
-  version.note(C, version4());
+  version.note(B, runs(5));
+  expect([advanced(), version.of(B), version.of(C)]).toEqual([4, 5, 4]);
+  version.note(C, runs(4));
   expect(advanced()).toBe(4);
+  version.note(C, runs(5));
+  expect(advanced()).toBe(5);
 });
 
-it('counts a silent member as version 3 once the record has changed, until it is removed', () => {
+it('is announced as 4 at least, so that peers of version 4 refuse older members', () => {
+  const { membership, version } = start(2);
+  membership.current = { ...membership.current, version: 1, clusterVersion: 3 };
+  version.note(B, runs(4, 1, 3));
+  expect(version.own.cluster).toBe(4);
+});
+
+it('is held back by a silent member, until it is removed', () => {
   const { membership, version, advanced } = start();
-  membership.current = { ...membership.current, version: 1 };
-  version.note(B, version4(1));
-  expect(advanced()).toBe(3);
-  membership.peers = [B];
+  version.note(B, runs(5));
   expect(advanced()).toBe(4);
+  membership.peers = [B];
+  expect(advanced()).toBe(5);
 });
 
 it('waits for a newer record, which may list an older node', () => {
-  const { membership, version, advanced } = start(3);
-  version.note(B, version4());
-  version.note(C, version4(1));
-  expect(advanced()).toBe(3);
+  const { membership, version, advanced } = start(4);
+  version.note(B, runs(5));
+  version.note(C, runs(5, 1));
+  expect(advanced()).toBe(4);
   membership.current = { ...membership.current, version: 1 };
   membership.peers = [B, C, nodeId(4)];
-  expect(advanced()).toBe(3);
-  version.note(nodeId(4), version4(1));
   expect(advanced()).toBe(4);
+  version.note(nodeId(4), runs(5, 1));
+  expect(advanced()).toBe(5);
 });
 
 it('is learned from a peer or from the record, and never falls', () => {
-  const told = start();
-  told.version.note(B, version4(0, 4));
-  told.version.note(C, VERSION_3);
+  const informed = start();
+  informed.version.note(B, runs(5, 0, 5));
+  informed.version.note(C, runs(4));
   const joined = start();
-  joined.membership.current = { ...joined.membership.current, version: 1, clusterVersion: 4 };
-  expect([told.advanced(), joined.advanced(), start(4).advanced()]).toEqual([4, 4, 4]);
+  joined.membership.current = { ...joined.membership.current, version: 1, clusterVersion: 5 };
+  expect([informed.advanced(), joined.advanced(), start(5).advanced()]).toEqual([5, 5, 5]);
 });
 
 it('starts at the lowest release among the nodes that bootstrap', () => {
-  const versions = [version4(), VERSION_3].map((announced) => {
+  const versions = [5, 4].map((release) => {
     const { version } = start();
-    version.note(B, announced);
+    version.note(B, runs(release));
     version.bootstrap();
     return version.current;
   });
-  expect(versions).toEqual([4, 3]);
+  expect(versions).toEqual([5, 4]);
 });

@@ -11,6 +11,7 @@ import { freePort } from '../../support/free-ports.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';
 import type { JoinRequest } from '../../../base/env/node/peers/join-protocol.ts';
 import { requestJoin } from '../../../base/env/node/peers/join-protocol.ts';
+import { RELEASE_VERSION } from '../../../base/version.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -32,8 +33,8 @@ async function pair(): Promise<{ a: Endpoint; b: Endpoint; at: Map<NodeId, numbe
   return { a, b, at };
 }
 
-function hello(clusterId: string, sender: number, protocol = 2): Buffer {
-  return framed(Buffer.from(`quorate${protocol}\n${clusterId}\n${sender}`));
+function hello(clusterId: string, sender: number, release = RELEASE_VERSION, protocol = 2): Buffer {
+  return framed(Buffer.from(`quorate${protocol}\n${clusterId}\n${sender}\n1\n\n${release}`));
 }
 
 function framed(bytes: Buffer): Buffer {
@@ -100,15 +101,19 @@ describe('frames', () => {
 describe('peers', () => {
   it('with another protocol version are rejected, and the fix is logged once', async () => {
     const a = await startEndpoint(A, await ports());
-    for (const protocol of [1, 1, 5]) {
+    const first = framed(Buffer.from('quorate1\none\n2'));
+    for (const bytes of [first, first, hello('one', 2, 3), hello('one', 2, 6, 6)]) {
       const socket = await connect(a.network.port);
-      socket.write(hello('one', 2, protocol));
+      socket.write(bytes);
       await closed(socket);
     }
-    const advice = 'stop all nodes, then start them all with the same version';
+    const rest =
+      'which cannot run beside version 5 of node 1: stop all nodes, then start them all with version 5; ' +
+      'or upgrade node 2 to version 4 first';
     expect(a.said).toEqual([
-      `network: refused 127.0.0.1: node 2 runs an older version than node 1: ${advice}`,
-      'network: refused 127.0.0.1: node 1 runs version 4, but the cluster needs version 5: upgrade node 1',
+      `network: refused 127.0.0.1: node 2 runs version 1, ${rest}`,
+      `network: refused 127.0.0.1: node 2 runs version 3, ${rest}`,
+      'network: refused 127.0.0.1: node 1 runs version 5, but the cluster needs version 6: upgrade node 1',
     ]);
   });
 
@@ -135,7 +140,7 @@ describe('peers', () => {
     await startEndpoint(B, at, { introduction });
     await until(a, () => a.events.includes('up 2'));
     const socket = await connect(a.network.port);
-    socket.write(framed(Buffer.from('quorate2\none\n2\n1\ntheirs')));
+    socket.write(framed(Buffer.from('quorate2\none\n2\n1\ntheirs\n4')));
     const [answer] = (await once(socket, 'data')) as [Buffer];
     expect(answer.subarray(4).toString()).toBe('refused\nnot "theirs"');
     await closed(socket);
@@ -227,7 +232,7 @@ describe('membership changes', () => {
     expect(c.events).toEqual(['up 1']);
   });
 
-  it('are allowed only when no node runs an older version', async () => {
+  it('are allowed beside the previous release, until the cluster version excludes it', async () => {
     const at = await ports();
     const a = await startEndpoint(A, at, { reception });
     const member = { host: LOOPBACK, port: a.network.port };
@@ -237,16 +242,16 @@ describe('membership changes', () => {
       text: '9',
     });
     const older = await connect(a.network.port);
-    older.write(Buffer.concat([hello('one', 2), framed(Buffer.from('here'))]));
+    older.write(Buffer.concat([hello('one', 2, 4), framed(Buffer.from('here'))]));
     await until(a, () => a.frames.length === 1);
-    expect((await requestJoin(member, undefined, application)).text).toContain('upgrade it first');
-    a.network.setClusterVersion(3);
+    expect((await requestJoin(member, undefined, application)).kind).toBe('admitted');
+    a.network.setClusterVersion(5);
     await closed(older);
     const again = await connect(a.network.port);
-    again.write(hello('one', 2));
+    again.write(hello('one', 2, 4));
     const [answer] = (await once(again, 'data')) as [Buffer];
     expect(answer.toString()).toContain(
-      'node 2 runs version 2, but the cluster needs version 3: upgrade node 2',
+      'node 2 runs version 4, but the cluster needs version 5: upgrade node 2',
     );
     again.destroy();
   });

@@ -10,7 +10,7 @@ import { FrameSplitter, withLength } from './frame-splitter.ts';
 import { decodeRefusal } from './peer-hello.ts';
 import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
-import { RELEASE_VERSION, SINCE } from '../../../version.ts';
+import { RELEASE_VERSION } from '../../../version.ts';
 
 export interface Cluster {
   readonly id: string;
@@ -79,8 +79,8 @@ export function decodeJoinRequest(frame: Buffer): ReceivedJoinRequest | undefine
     .split('\n');
   const isAddress = /^[\w.:%-]{1,253}$/.test(host) && /^[1-9]\d{0,4}$/.test(port);
   if (magic !== JOIN_REQUEST || !isAddress || Number(port) > 65535) return undefined;
-  // The first release that could join did not send its version.
-  const release = /^\d{1,9}$/.test(sent) ? Number(sent) : SINCE.membershipChanges;
+  // Version 3 sends no version, and is refused.
+  const release = /^\d{1,9}$/.test(sent) ? Number(sent) : 3;
   return { clusterId, host, port: Number(port), release };
 }
 

@@ -1,7 +1,7 @@
 /**
  * The handshake of peer connections, sent as lines of text in one frame. The dialing node sends a hello that states its
  * own id and the id it wants to reach. A node that rejects the other sends the reason before closing the connection, so
- * that both logs contain it. Older releases send fewer fields in their hello and do not read a refusal.
+ * that both logs contain it. The hello of version 3 and older has fewer fields, and is decoded only to refuse it.
  */
 import type { NodeId } from '../../../ids.ts';
 import { withLength } from './frame-splitter.ts';
@@ -11,7 +11,6 @@ export const HELLO_BYTES_MAX = 1024;
 
 const MAGIC = /^quorate(\d+)$/;
 const ID = /^\d{1,9}$/;
-const SAME_FOUNDERS = 'all nodes need the same --init-nodes';
 const REFUSAL = 'refused';
 /** Unprintable characters in a peer's text are replaced, because that text ends up in the log. */
 const UNPRINTABLE = /\p{C}/gu;
@@ -22,7 +21,7 @@ export interface Hello {
   readonly clusterId: string;
   /** The sender's node id as written, which may not be that of a member. */
   readonly from: string;
-  /** The node id that the sender wants to reach. Undefined for older releases, which do not send it. */
+  /** The node id that the sender wants to reach. Undefined for the oldest releases. */
   readonly to: string | undefined;
   /** The sender's `Introduction` text, or an empty string. */
   readonly introduction: string;
@@ -77,20 +76,17 @@ export function helloProblem(
   if (from === self) return `two nodes claim to be node ${self}: give each node its own --id`;
   if (own.isStruckOff(Number(from))) return removedNodeReason(from);
   if (!own.members.some((id) => String(id) === from)) {
-    const cause =
-      protocol === OLDEST_PEER_VERSION
-        ? SAME_FOUNDERS
-        : `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join; otherwise, ${SAME_FOUNDERS}`;
+    const cause = `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join; otherwise, all nodes need the same --init-nodes`;
     return `node ${from} is not a member known to node ${self}: ${cause}`;
   }
-  if (protocol > RELEASE_VERSION) return outdatedNodeReason(self, RELEASE_VERSION, protocol);
-  if (protocol >= OLDEST_PEER_VERSION) {
-    return newest < own.protocol ? outdatedNodeReason(from, newest, own.protocol) : undefined;
+  if (newest < OLDEST_PEER_VERSION) {
+    return (
+      `node ${from} runs version ${newest}, which cannot run beside version ${RELEASE_VERSION} of node ${self}: ` +
+      `stop all nodes, then start them all with version ${RELEASE_VERSION}; or upgrade node ${from} to version ${OLDEST_PEER_VERSION} first`
+    );
   }
-  return (
-    `node ${from} runs an older version than node ${self}: ` +
-    'stop all nodes, then start them all with the same version'
-  );
+  if (protocol > RELEASE_VERSION) return outdatedNodeReason(self, RELEASE_VERSION, protocol);
+  return newest < own.protocol ? outdatedNodeReason(from, newest, own.protocol) : undefined;
 }
 
 function outdatedNodeReason(id: string, release: number, clusterVersion: number): string {

@@ -38,7 +38,7 @@ import { TLS_HANDSHAKE, certificateProblem, tlsAcceptor } from './peer-tls.ts';
 import { RefusalLog } from '../net/refusal-log.ts';
 import { SERVER_OPTIONS, withSharedReads } from '../net/shared-reads.ts';
 import { rejectWrongPort } from '../net/wrong-port.ts';
-import { OLDEST_PEER_VERSION, RELEASE_VERSION, SINCE } from '../../../version.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../../version.ts';
 
 export interface TcpNetworkOptions extends LinkOptions {
   readonly host: string;
@@ -343,9 +343,7 @@ export class TcpNetwork implements Network {
     if (release < RELEASE_VERSION) {
       return `the new node runs version ${release}, but node ${self} runs version ${RELEASE_VERSION}: upgrade the new node`;
     }
-    const [older] = [...this.#releases].find(([, its]) => its < SINCE.membershipChanges) ?? [];
-    if (older === undefined) return undefined;
-    return `node ${older} runs a version that does not support membership changes: upgrade it first`;
+    return undefined;
   }
 
   #introductionProblem(

@@ -80,14 +80,14 @@ describe('a checked engine', () => {
     const older = 'format 2, batches 6, checksum ';
     await disk.replace('state-mark', Buffer.from(`${older}${crc32Text(older)}\n`));
     await new CheckedEngine(stored, { disk, onDamage: () => undefined }).open();
-    expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 4, batches 6, /);
+    expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 5, batches 6, /);
   });
 
   it('refuses to open data in a newer format', async () => {
     const { disk, stored } = await written();
     const text = (await disk.readAll('state-mark'))?.toString() ?? '';
-    expect(text).toMatch(/^format 4, batches 6, /);
-    const newer = 'format 5, batches 6, checksum ';
+    expect(text).toMatch(/^format 5, batches 6, /);
+    const newer = 'format 6, batches 6, checksum ';
     await disk.replace('state-mark', Buffer.from(`${newer}${crc32Text(newer)}\n`));
     const checked = new CheckedEngine(stored, { disk, onDamage: () => undefined });
     await expect(checked.open()).rejects.toMatchObject({
