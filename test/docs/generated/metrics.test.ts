@@ -23,7 +23,7 @@ const NOTES: Partial<Record<keyof typeof COUNTER_DESCRIPTIONS, string>> = {
   'Requests to ranges': 'Each remote request costs a network round trip.',
   'SQL clients': '`sqlAnswerMs / sqlAnswers` is the average response time.',
   'Statements by route':
-    '`EXPLAIN` shows the [route](../internals/08-sql.md#routes) of a statement.',
+    '`EXPLAIN` shows the [route](query-performance.md#routes) of a statement.',
 };
 
 function counterSections(): string[] {
