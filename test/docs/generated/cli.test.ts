@@ -15,6 +15,11 @@ const SETTING_GROUPS: readonly (readonly [link: string, flags: Flags])[] = [
   ['[flags that name a cluster](#naming-a-cluster)', CLUSTER_FLAGS],
 ];
 
+/** The benchmarks are tools for developers, and their flags would fill a third of the page. */
+const BENCH_HELP =
+  '`quorate bench --help` lists the benchmarks, and `quorate bench NAME --help` shows the flags of one. ' +
+  '[Benchmarks](../../bench/README.md) describes the method.';
+
 function flagBlocks(flags: Flags): string[] {
   const all = Object.entries(flags);
   const own = all.filter(([name, flag]) => SETTING_GROUPS.every(([, of]) => of[name] !== flag));
@@ -41,11 +46,13 @@ function sectionOf(command: CommandDefinition, parents: readonly string[]): stri
       : [list(operands.map(([syntax, text]) => `\`${syntax}\`: ${text}`))]),
     ...(isShared ? ['The subcommands share these flags:'] : []),
     ...flagBlocks(flags),
-    ...subcommands.flatMap((each) => sectionOf(each, path)),
+    ...(name === 'bench'
+      ? [prose(BENCH_HELP)]
+      : subcommands.flatMap((each) => sectionOf(each, path))),
   ];
 }
 
-it('cli.md describes every command and flag', async () => {
+it('cli.md is up to date', async () => {
   const commands = QUORATE.subcommands ?? [];
   await expectPage('cli.md', {
     title: 'Command line',
