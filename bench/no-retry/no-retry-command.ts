@@ -5,37 +5,54 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { NoRetryFlags } from '../../src/bin/cli/bench-commands.ts';
+import { settingsOf } from '../../src/bin/cli/setting-flags.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
-import { withSession } from '../driver/measure.ts';
-import type { DriverSession, Target } from '../driver/target.ts';
+import type { Target } from '../driver/target.ts';
 import { SERIALIZABLE, startPostgres, whyNoPostgres } from '../peers/postgres.ts';
 import type { Session, Statement } from '../workload.ts';
-import type { IsolationLevel, Pattern, Sql } from './pattern.ts';
+import type { Connection, Database, IsolationLevel, Pattern, Sql } from './pattern.ts';
 import { PatternRun } from './pattern.ts';
 import { PATTERNS } from './all-patterns.ts';
+import { MECHANISM_PATTERNS } from './mechanism-patterns.ts';
+import { simulate } from './simulated-cluster.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { runningCluster } from '../driver/running-cluster.ts';
 import { didYouMean } from '../../base/similar-words.ts';
 
-const COLD_OPERATIONS = 800;
 const CLIENTS_MAX = 250;
 
 export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
   const patterns = flags.only?.split(',').map(patternNamed) ?? PATTERNS;
   const counts = flags.clients?.split(',').map(clientCountOf);
+  const { without = 'none', simulate: seed } = flags;
+  const settings = settingsOf({ 'contention-off': without });
+  const isRunning = flags.url !== undefined || flags.data !== undefined;
+  if (isRunning && (flags.without !== undefined || seed !== undefined)) {
+    throw new QuorateError(
+      'config',
+      '--without and --simulate need a new cluster: omit --url and --data',
+    );
+  }
   const servers: { stop(): Promise<void> }[] = [];
   try {
-    let target: Target;
-    if (flags.url === undefined && flags.data === undefined) {
-      const cluster = await startCluster({ nodes: DEFAULT_NODE_COUNT, ...portsOf(flags) });
+    let withQuorate: (work: (database: Database) => Promise<Phase[]>) => Promise<Phase[]>;
+    if (seed !== undefined) withQuorate = (work) => simulate(seed, settings, work);
+    else if (isRunning) {
+      const target = await runningCluster(flags);
+      withQuorate = (work) => work(databaseOf(target));
+    } else {
+      const options = { nodes: DEFAULT_NODE_COUNT, flags: ['--contention-off', without] };
+      const cluster = await startCluster({ ...options, ...portsOf(flags) });
       servers.push(cluster);
-      target = cluster.target;
-    } else target = await runningCluster(flags);
+      withQuorate = (work) => work(databaseOf(cluster.target));
+    }
     const peers = new Map<IsolationLevel, Target>();
-    const whyNot = flags['quorate-only'] ? '--quorate-only was given' : whyNoPostgres();
+    let whyNot = flags['quorate-only'] ? '--quorate-only was given' : whyNoPostgres();
+    if (seed !== undefined) whyNot = '--simulate was given';
     if (whyNot === undefined) {
       const postgres = await startPostgres({ port: flags['postgres-port'], standbys: 2 });
       servers.push(postgres);
@@ -46,10 +63,12 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
     let exitCode = 0;
     for (const pattern of patterns) {
       const clients = counts ?? (pattern.clients === undefined ? [8, 32] : [pattern.clients]);
-      const quorate = await measurePattern(target, pattern, clients, flags);
+      const quorate = await withQuorate((database) =>
+        measurePattern(database, pattern, clients, flags),
+      );
       const postgres = new Map<IsolationLevel, readonly Phase[]>();
       for (const [level, peer] of peers)
-        postgres.set(level, await measurePattern(peer, pattern, clients, flags));
+        postgres.set(level, await measurePattern(databaseOf(peer), pattern, clients, flags));
       process.stdout.write(`${formatPattern({ pattern, quorate, postgres })}\n`);
       if (quorate.some(({ isInvariantTrue }) => !isInvariantTrue)) exitCode = 1;
     }
@@ -60,9 +79,10 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
 }
 
 function patternNamed(name: string): Pattern {
-  const pattern = PATTERNS.find((each) => each.name === name);
+  const all = [...PATTERNS, ...MECHANISM_PATTERNS];
+  const pattern = all.find((each) => each.name === name);
   if (pattern !== undefined) return pattern;
-  const names = PATTERNS.map((each) => each.name);
+  const names = all.map((each) => each.name);
   throw new QuorateError(
     'config',
     `unknown pattern "${name}"${didYouMean(name, names)}; the patterns are ${names.join(', ')}`,
@@ -79,47 +99,59 @@ function clientCountOf(text: string): number {
 }
 
 /** Measures a cold phase with the first client count, and then a warm phase on the same tables with each count. */
-function measurePattern(
-  target: Target,
+async function measurePattern(
+  database: Database,
   pattern: Pattern,
   counts: readonly number[],
   flags: NoRetryFlags,
 ): Promise<Phase[]> {
-  return withSession(target, async (admin) => {
-    const run = new PatternRun(pattern, sqlOf(admin, 0));
+  const connections = [await database.connect(0, 1)];
+  try {
+    const run = new PatternRun(pattern, must(connections[0]).sql);
     await run.load();
     const phases: Phase[] = [];
     for (const clients of [...counts.slice(0, 1), ...counts]) {
       const isCold = phases.length === 0;
-      const sessions: DriverSession[] = [];
-      try {
-        for (let i = 0; i < clients; i++) sessions.push(await target.connect(i, clients));
-        const start = performance.now();
-        const elapsed = (): number => (performance.now() - start) / 1000;
-        const outcome = await run.run(
-          sessions.map((session) => sqlOf(session, flags.pause)),
-          isCold ? COLD_OPERATIONS : flags.operations,
-          () => elapsed() > flags.seconds,
-        );
-        const seconds = elapsed();
-        phases.push({
-          ...outcome,
-          isCold,
-          clients,
-          seconds,
-          isInvariantTrue: await run.isInvariantTrue(),
-        });
-      } finally {
-        for (const session of sessions) session.close();
-      }
+      for (let i = 0; i < clients; i++) connections.push(await database.connect(i, clients));
+      const startMs = database.nowMs();
+      const elapsed = (): number => (database.nowMs() - startMs) / 1000;
+      const outcome = await run.run(
+        connections.slice(1).map(({ sql }) => withPause(sql, database, flags.pause)),
+        isCold ? flags['cold-operations'] : flags.operations,
+        () => elapsed() > flags.seconds,
+      );
+      const seconds = elapsed();
+      const isInvariantTrue = await run.isInvariantTrue();
+      phases.push({ ...outcome, isCold, clients, seconds, isInvariantTrue });
+      for (const connection of connections.splice(1)) connection.close();
     }
     await run.drop();
     return phases;
-  });
+  } finally {
+    for (const connection of connections) connection.close();
+  }
 }
 
-/** Prepares each statement that has parameters once. The pause stands for the application's own work. */
-function sqlOf(session: Session, pauseMs: number): Sql {
+/** The pause stands for the application's own work. */
+function withPause(sql: Sql, database: Database, pauseMs: number): Sql {
+  if (pauseMs === 0) return sql;
+  return async (text, ...values) => {
+    const rows = await sql(text, ...values);
+    await database.sleep(pauseMs);
+    return rows;
+  };
+}
+
+function databaseOf(target: Target): Database {
+  const connect = async (client: number, clients: number): Promise<Connection> => {
+    const session = await target.connect(client, clients);
+    return { sql: sqlOf(session), close: () => session.close() };
+  };
+  return { connect, nowMs: () => performance.now(), sleep };
+}
+
+/** Prepares each statement that has parameters once. */
+function sqlOf(session: Session): Sql {
   const statements = new Map<string, Statement>();
   return async (text, ...values) => {
     const statement = statements.get(text) ?? { name: `s${statements.size}`, text };
@@ -129,7 +161,6 @@ function sqlOf(session: Session, pauseMs: number): Sql {
       fields.length === 0
         ? (await session.query(text)).at(-1)
         : await session.execute(statement, fields);
-    if (pauseMs > 0) await sleep(pauseMs);
     return result?.rows ?? [];
   };
 }

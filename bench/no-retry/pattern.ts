@@ -12,6 +12,18 @@ export type Value = string | number | boolean | null | undefined;
 /** Executes SQL on one connection and returns the rows. On failure it rejects with an error that has a SQLSTATE. */
 export type Sql = (text: string, ...values: Value[]) => Promise<readonly (readonly Value[])[]>;
 
+export interface Connection {
+  readonly sql: Sql;
+  close(): void;
+}
+
+/** A real or a simulated database, with the clock of its clients. */
+export interface Database {
+  connect(client: number, clients: number): Promise<Connection>;
+  nowMs(): number;
+  sleep(ms: number): Promise<void>;
+}
+
 export interface Call {
   /** A number that no other operation on the same tables has. */
   readonly serial: number;

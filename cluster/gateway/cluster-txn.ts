@@ -127,7 +127,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.cancellation = cancellationOf(options.signal);
     this.#deferred = new DeferredPrograms(services);
     this.snapshot = new TxnSnapshot(services, {
-      isGated: options.hasLostLately === true,
+      isGated: options.hasLostLately === true && !services.contentionOff.includes('admission'),
       cancellation: () => this.cancellation,
       live: () => this.checkActive(),
     });
@@ -607,6 +607,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   /* ---------- deferred programs (TXN-17) ---------- */
 
   mayDefer(table: TableFence): boolean {
+    if (this.#services.contentionOff.includes('deferral')) return false;
     // A deferred statement would write without checking the free disk space.
     if (this.#services.disks.isTight) return false;
     // After a recent serialization conflict, the session locks its rows instead, which is less likely to abort.

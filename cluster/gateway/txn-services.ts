@@ -1,5 +1,6 @@
 /** The node-wide services that all transactions of a gateway share. */
 import type { AttemptId, NodeId, RangeId } from '../../base/ids.ts';
+import type { Mechanism } from '../../base/contention/mechanisms.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { addMs } from '../../base/timestamp.ts';
 import { attemptTime, makeAttemptId } from '../../base/ids.ts';
@@ -53,6 +54,7 @@ export interface TxnServices {
   readonly questions: PeerQuestions;
   readonly leaderScans: LeaderScans;
   readonly feeds: FeedReaderPorts;
+  readonly contentionOff: readonly Mechanism[];
   readonly gate: ContentionGate;
   readonly contendedTables: ContendedTables;
   readonly snapshots: OpenSnapshots;

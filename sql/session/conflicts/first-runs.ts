@@ -43,12 +43,15 @@ interface Run {
 }
 
 export class FirstRuns {
-  readonly #kv: Pick<KvClient, 'peers'>;
+  readonly #kv: Pick<KvClient, 'peers' | 'contentionOff'>;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #sites = new LruCache<string, Run | 'done'>(SITES_MAX);
   #unsent: FirstRunsQuestion | undefined;
 
-  constructor(kv: Pick<KvClient, 'peers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+  constructor(
+    kv: Pick<KvClient, 'peers' | 'contentionOff'>,
+    env: Pick<SessionEnv, 'clock' | 'scheduler'>,
+  ) {
     this.#kv = kv;
     this.#env = env;
   }
@@ -63,6 +66,7 @@ export class FirstRuns {
     timeoutMs: number,
     mayBeFirst: () => boolean,
   ): Promise<void> | undefined {
+    if (this.#kv.contentionOff?.includes('first-run') === true) return undefined;
     const run = this.#sites.get(site);
     if (run === undefined && mayBeFirst()) {
       this.#begin(site, runner);

@@ -67,7 +67,7 @@ interface Scored {
 export class LearnedReads {
   /** Called when this node has learned something that is worth storing. */
   onLearned: () => void = () => undefined;
-  readonly #kv: Pick<KvClient, 'peers'>;
+  readonly #kv: Pick<KvClient, 'peers' | 'contentionOff'>;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   /** The sites in order of use. */
   readonly #sites = new Map<string, Scored>();
@@ -75,7 +75,10 @@ export class LearnedReads {
   readonly #unsent = new Set<ReadSite>();
   readonly #benefit = new ReservationBenefit();
 
-  constructor(kv: Pick<KvClient, 'peers'>, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
+  constructor(
+    kv: Pick<KvClient, 'peers' | 'contentionOff'>,
+    env: Pick<SessionEnv, 'clock' | 'scheduler'>,
+  ) {
     this.#kv = kv;
     this.#env = env;
   }
@@ -115,6 +118,7 @@ export class LearnedReads {
   }
 
   learn(statement: string, table: number, evidence: Evidence): void {
+    if (this.#kv.contentionOff?.includes(evidence) === true) return;
     const written = evidence === 'reader' ? 0 : 1;
     const scored = this.#use({ statement, table, until: {}, written, writing: 1 });
     if (evidence === 'order' && !isFrequent(scored)) return;

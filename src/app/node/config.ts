@@ -2,6 +2,7 @@
  * A node's configuration. It is set at the first start and saved as `node.json` in the data directory for later starts.
  * Ports and hosts may change between starts.
  */
+import type { Mechanism } from '../../../base/contention/mechanisms.ts';
 import { QuorateError } from '../../../base/errors.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
@@ -109,6 +110,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
    * (TXN-17).
    */
   readonly deferAfterWaits: number;
+  /** The mechanisms against contention that a benchmark has switched off. */
+  readonly contentionOff?: readonly Mechanism[] | undefined;
   /** Maximum time that old row versions are kept for open transactions. This limits the age of a snapshot. */
   readonly retentionMs: number;
   /**

@@ -98,6 +98,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
       scratch: parts.scratch,
     },
     disks: parts.disks,
+    contentionOff: settings.contentionOff ?? [],
     gate: new ContentionGate(env),
     contendedTables: new ContendedTables(env.clock, settings.deferAfterWaits),
     snapshots: parts.snapshots,

@@ -3,6 +3,7 @@
  * flag is omitted keeps its value from `node.json`.
  */
 import path from 'node:path';
+import { MECHANISMS } from '../../../base/contention/mechanisms.ts';
 import { readLocality } from '../../../base/kv/locality.ts';
 import type { NodeSettings } from '../../app/node/config.ts';
 import {
@@ -139,6 +140,11 @@ export const SETTING_FLAGS = {
       'its own.',
     shownDefault: onOff(DEFAULT_SETTINGS.groupCommit),
   },
+  'contention-off': {
+    value: 'name,...|none',
+    description: `For benchmarks: mechanisms against contention to switch off, out of ${MECHANISMS.join(', ')}.`,
+    shownDefault: 'none',
+  },
 } as const satisfies Flags;
 
 const RANGE_BYTES_MIN = 1 << 20;
@@ -176,6 +182,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(retentionMs === undefined ? {} : { retentionMs }),
     ...(historyMs === undefined ? {} : { historyMs }),
     ...(feedRetentionMs === undefined ? {} : { feedRetentionMs }),
+    ...contentionOffOf(values),
     ...memoryOf(values),
     ...etcdDatabaseOf(values),
     ...certsOf(values),
@@ -247,6 +254,19 @@ function localityOf({ locality }: SettingValues): Partial<NodeSettings> {
   throw new ConfigError(
     `--locality takes labels from large to small, such as region=eu,zone=a, or off: ${reading.problem}`,
   );
+}
+
+function contentionOffOf({ 'contention-off': names }: SettingValues): Partial<NodeSettings> {
+  if (names === undefined) return {};
+  if (names === 'none') return { contentionOff: undefined };
+  const contentionOff = names.split(',').map((name) => {
+    const mechanism = MECHANISMS.find((each) => each === name);
+    if (mechanism !== undefined) return mechanism;
+    throw new ConfigError(
+      `--contention-off takes none or some of ${MECHANISMS.join(', ')}, not "${name}"`,
+    );
+  });
+  return { contentionOff };
 }
 
 function memoryOf({ memory }: SettingValues): Partial<NodeSettings> {

@@ -3,8 +3,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/no-retry/pattern.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';
 import { PATTERNS } from '../../../bench/no-retry/all-patterns.ts';
+import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.ts';
+import { simulate } from '../../../bench/no-retry/simulated-cluster.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';
 import { formatPattern } from '../../../bench/no-retry/report.ts';
+import type { Mechanism } from '../../../base/contention/mechanisms.ts';
 import { must } from '../../../base/assert.ts';
 import type { Cluster } from '../../../src/testing/index.ts';
 import { createCluster } from '../../../src/testing/index.ts';
@@ -25,7 +28,7 @@ describe('the patterns', () => {
   });
   afterAll(() => cluster.close());
 
-  it.each(PATTERNS)('$name keeps its invariant', async (pattern) => {
+  it.each([...PATTERNS, ...MECHANISM_PATTERNS])('$name keeps its invariant', async (pattern) => {
     const run = new PatternRun(pattern, must(clients[0]));
     await run.load();
     const { succeeded, failed, errors } = await run.run(clients, 7);
@@ -42,6 +45,23 @@ describe('the patterns', () => {
     await sql('INSERT INTO shipments (article_id) VALUES (1)');
     expect(await run.isInvariantTrue()).toBe(false);
   });
+});
+
+it('the simulator shows that reservations prevent failures, unless they are switched off', async () => {
+  const failures = (contentionOff: Mechanism[]): Promise<number> =>
+    simulate(1, { contentionOff }, async (database) => {
+      const connections = await Promise.all([0, 1, 2, 3].map((i) => database.connect(i, 4)));
+      const clients = connections.map(({ sql }) => sql);
+      const run = new PatternRun(
+        must(PATTERNS.find(({ name }) => name === 'slots')),
+        must(clients[0]),
+      );
+      await run.load();
+      await run.run(clients, 8);
+      return (await run.run(clients, 16)).failed;
+    });
+  expect(await failures([])).toBe(0);
+  expect(await failures(['write', 'writer', 'reader', 'contention'])).toBeGreaterThan(4);
 });
 
 it('the report compares failures and rates with the targets', () => {

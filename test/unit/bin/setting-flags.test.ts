@@ -66,6 +66,16 @@ describe('settings flags', () => {
     expect(settingsOf({ 'defer-updates': 'off' })).toEqual({ deferAfterWaits: DEFER_NEVER });
   });
 
+  it('switch mechanisms against contention off, and on again', () => {
+    expect(settingsOf({ 'contention-off': 'order,deferral' })).toEqual({
+      contentionOff: ['order', 'deferral'],
+    });
+    expect(settingsOf({ 'contention-off': 'none' })).toStrictEqual({ contentionOff: undefined });
+    expect(() => settingsOf({ 'contention-off': 'order,' })).toThrow(
+      'takes none or some of deferral',
+    );
+  });
+
   it('set or clear the certificate directory', () => {
     expect(settingsOf({ certs: 'certs' })).toEqual({ certs: path.resolve('certs') });
     const settings = { ...DEFAULT_SETTINGS, ...settingsOf({ certs: '/c' }) };

@@ -1,0 +1,17 @@
+/**
+ * The mechanisms against contention that `--contention-off` can switch off, so that a benchmark can measure what each
+ * one gains (ADR 0039). The last five are the kinds of evidence that make a read take a reservation.
+ */
+export const MECHANISMS = [
+  'deferral',
+  'admission',
+  'first-run',
+  'suspension',
+  'write',
+  'writer',
+  'reader',
+  'contention',
+  'order',
+] as const;
+
+export type Mechanism = (typeof MECHANISMS)[number];
