@@ -110,6 +110,22 @@ describe('tidy', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('generic DDL names no kind of object', () => {
+    const registry = read('sql/objects/all-kinds.ts').matchAll(/^ {2}'?([a-z ]+)'?: \{/gm);
+    // Columns belong to the address of every object, and object-kind.ts maps addresses to kinds.
+    const kinds = [...registry].map(([, kind]) => kind).filter((kind) => kind !== 'column');
+    expect(kinds).toContain('publication');
+    const kind = `'(?:${kinds.join('|')}|[a-zA-Z])'`;
+    const named = new RegExp(`(?:kind [!=]== |case |\\[(?='\\w+',))${kind}`, 'g');
+    const generic = sources.filter(
+      (file) => path.dirname(file) === 'sql/ddl' && !/object-kind|older-releases/.test(file),
+    );
+    const wrong = [...generic, 'sql/objects/role/owned-objects.ts'].flatMap((file) =>
+      (read(file).match(named) ?? []).map((text) => `${file}: ${text}`),
+    );
+    expect(wrong).toEqual([]);
+  });
+
   it('comments name their subject', () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       (read(file).match(NO_SUBJECT) ?? []).map((comment) => `${file}: ${comment}`),

@@ -29,7 +29,7 @@ import type { SchemaEditor } from './schema-editor.ts';
 import type { CatalogObject, ObjectKinds } from './object-kind.ts';
 import { kindOfDescriptor, referencesOf } from './object-kind.ts';
 import { idsUsedBy, withoutUserList } from './older-releases.ts';
-import { withNamedRelations } from './relation-literals.ts';
+import { withNamedRelations } from './names/relation-literals.ts';
 
 /** Returns the keys and values that a descriptor contributes to the graph, except for edges with `skipped` ids. */
 export function graphRowsOf(

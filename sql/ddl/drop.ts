@@ -10,7 +10,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { edgesAround } from './dependency-graph.ts';
 import type { CatalogObject } from './object-kind.ts';
-import { describeObject, kindAt } from './object-kind.ts';
+import { describeObject, kindAt, DROP_PASSES } from './object-kind.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 
 /** Why an object is dropped: the statement names it, it owns a dependent, or an edge of that type leads to it. */
@@ -64,15 +64,8 @@ export function* dropAll(
   }
 }
 
-/**
- * Dropping a column changes a row type, which binds the remaining stored SQL again. So columns are dropped after the
- * SQL that is to go.
- */
-function passOf({ isWhole, address: { kind } }: Target): number {
-  if (isWhole) return 0;
-  if (kind === 'schema' || kind === 'extension') return 4;
-  if (kind === 'column') return 3;
-  return kind === 'constraint' ? 2 : 1;
+function passOf({ isWhole, kind }: Target): number {
+  return DROP_PASSES.indexOf(isWhole ? 'descriptors' : (kind.dropPass ?? 'parts'));
 }
 
 function needsCascade({ reasons }: Target): boolean {
@@ -182,14 +175,14 @@ class DependentSearch {
     return [...declared, ...(yield* kind.impliedDependencies(this.#editor, value))];
   }
 
-  /** Sorts edges by descending OID of the dependent. An array type is older than any other dependent. */
+  /** Sorts edges by descending OID of the dependent. */
   *#newestFirst(edges: readonly Dependency[]): Steps<readonly Dependency[]> {
     const keyed: { edge: Dependency; oid: number; classId: number; column: number }[] = [];
     for (const edge of edges) {
       const holder = yield* this.#editor.descriptor(edge.from.id);
       const kind = kindAt(this.#editor.ports.kinds, edge.from, holder);
       const [classId, oid, column = 0] = kind.catalogAddress(edge.from, holder);
-      keyed.push({ edge, oid: edge.from.kind === 'array type' ? 0 : oid, classId, column });
+      keyed.push({ edge, oid: kind.isCreatedFirst === true ? 0 : oid, classId, column });
     }
     keyed.sort((a, b) => b.oid - a.oid || a.classId - b.classId || a.column - b.column);
     return keyed.map(({ edge }) => edge);

@@ -33,7 +33,24 @@ export interface ObjectKind<T> {
   /** Removes the object and nothing that depends on it. `isDropped` tells what else the statement drops. */
   drop(editor: SchemaEditor, object: T, isDropped: (address: Address) => boolean): Steps<void>;
   setComment(editor: SchemaEditor, object: T, comment: string | undefined): Steps<void>;
+  /** When the object is dropped, relative to others that have no descriptor of their own. The default is `parts`. */
+  readonly dropPass?: DropPass;
+  /** True if the object counts as older than every other dependent of its owner, whatever its OID. */
+  readonly isCreatedFirst?: boolean;
 }
+
+/**
+ * The order in which one statement drops objects. Dropping a column changes a row type, which binds the remaining
+ * stored SQL again. So columns are dropped after the SQL that is to go.
+ */
+export const DROP_PASSES = [
+  'descriptors',
+  'parts',
+  'constraints',
+  'columns',
+  'containers',
+] as const;
+type DropPass = (typeof DROP_PASSES)[number];
 
 export interface Place {
   readonly schema: string;
@@ -50,6 +67,24 @@ export interface RoleReference {
   readonly type: 'owner' | 'privileges' | 'policy';
 }
 
+export type AlterForm = 'rename' | 'set schema';
+export type OwnerForm = 'owner to' | 'reassign';
+
+/** A version of a descriptor that is ready to be written, and how its schema fence is written. */
+export interface PreparedWrite<D> {
+  readonly descriptor: D;
+  /** True if what transactions have read under the previous version remains valid. */
+  readonly keepsReads?: boolean;
+  /** True if the change does not wait for the object's writers. */
+  readonly skipsLock?: boolean;
+}
+
+/** The permanent descriptors of a database, as the consistency check has read them. */
+export interface CheckedCatalog {
+  readonly byId: (id: number) => Descriptor | undefined;
+  ofKind<K extends Descriptor['kind']>(kind: K): readonly Extract<Descriptor, { kind: K }>[];
+}
+
 /** A kind whose objects have their own descriptors, and so a name, a schema and an owner. */
 export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   /** Returns the edges of the object and its parts. One end of each edge must be in this descriptor. */
@@ -60,10 +95,20 @@ export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   removeRole(editor: SchemaEditor, descriptor: D, role: number): Steps<void>;
   /** Returns the descriptor for a copy or a restore. Every OID in it, except those of roles, must pass through `ids`. */
   remap(descriptor: D, ids: IdMap): D;
+  /** Throws if the object's owner may not use this form of ALTER on it. */
+  checkAlter(editor: SchemaEditor, descriptor: D, form: AlterForm): Steps<void>;
+  /** Throws if the user may not give the object to the role `owner`, with OWNER TO or with REASSIGN OWNED. */
+  checkOwner(editor: SchemaEditor, descriptor: D, owner: number, form: OwnerForm): Steps<void>;
   /** Throws if the object cannot get this name and schema, for example because they are taken. */
   checkMove(editor: SchemaEditor, descriptor: D, to: Place): Steps<void>;
   /** Writes the next version of an object, and updates the copies of it that other descriptors embed. */
   replace(editor: SchemaEditor, before: D, after: D): Steps<void>;
+  /** Completes or rejects each version that is about to be written. `before` is undefined for a new object. */
+  beforeWrite(editor: SchemaEditor, before: D | undefined, given: D): Steps<PreparedWrite<D>>;
+  /** Updates whatever must follow each version that has been written. It may still reject the version. */
+  afterWrite(editor: SchemaEditor, before: D | undefined, after: D): Steps<void>;
+  /** Returns what is inconsistent in the object, apart from its names and edges. Each text continues its name. */
+  check(descriptor: D, catalog: CheckedCatalog): Iterable<string>;
   /** Resolves the names that an older release stored without ids. It runs when the dependency graph is rebuilt. */
   upgrade(editor: SchemaEditor, descriptor: D): Steps<void>;
 }

@@ -7,17 +7,9 @@ import { wait } from '../../base/steps.ts';
 import { garbageKey } from '../catalog/store/catalog-keys.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { encodeGarbage } from '../catalog/store/descriptor-codec.ts';
-import type {
-  ColumnDescriptor,
-  Descriptor,
-  IndexDescriptor,
-  SequenceDescriptor,
-  SequenceValue,
-  TableDescriptor,
-} from '../catalog/descriptors.ts';
-import { ownedSequenceIds } from '../catalog/descriptors.ts';
+import type { Descriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { isOwnable } from '../catalog/descriptors.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
-import { withOids } from '../catalog/tables/part-oids.ts';
 import type { RolesEdit } from '../catalog/roles/role-dependencies.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
@@ -26,19 +18,12 @@ import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-id
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { ROLES_KEY } from '../catalog/store/txn-catalog.ts';
 import { updateGraph } from './dependency-graph.ts';
-import { asMember, checkMemberChange, isScriptMember } from './extension-members.ts';
-import { checkFencedTable } from './fenced-tables.ts';
-import type { CatalogObject, ObjectSource } from './object-kind.ts';
-import { findObject } from './object-kind.ts';
-import { withNamedRelations } from './relation-literals.ts';
+import type { CatalogObject, ObjectSource, PreparedWrite } from './object-kind.ts';
+import { findObject, kindOfDescriptor } from './object-kind.ts';
+import { withNamedRelations } from './names/relation-literals.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { keepsLabels } from '../types/user-types.ts';
-import { sameType } from '../types/sql-type.ts';
-import { SchemaNames } from './schema-names.ts';
-import { updateReplicaCount } from './table-replicas.ts';
-import { propagateTypeChange } from './type-propagation.ts';
-import { mayChangeRefusals } from '../catalog/tables/replica-identity.ts';
+import { SchemaNames } from './names/schema-names.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -155,50 +140,36 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   }
 
   /**
-   * Writes a version of a descriptor with its schema fence and its dependency edges, and updates the descriptors that
-   * embed it as a type. The caller must register or remove its names.
+   * Writes a version of a descriptor with its schema fence and its dependency edges, between the `beforeWrite` and
+   * `afterWrite` of its kind. The caller must register or remove its names.
    */
   *write(given: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
-    const { catalog, txn, lock, unsettled } = this.ports;
+    const { kinds, catalog } = this.ports;
     yield* this.ports.yieldIfDue();
-    const { extensionOid } = this.ports;
-    const owned = extensionOid === undefined ? given : asMember(given, extensionOid);
-    const changed =
-      owned.kind === 'table' ? yield* withOids(owned, () => this.newObjectId(owned.schema)) : owned;
-    const { id, version } = changed;
-    const before = yield* catalog.descriptorInTxn(id);
-    if (extensionOid === undefined) checkMemberChange(before, changed);
-    const known = before?.kind === 'table' ? before : undefined;
-    const isAltered = known !== undefined && changed.kind === 'table';
-    if (isAltered && this.ports.isChanging(id) && !isSameShape(known, changed))
-      this.requireNotInUse(changed, 'alter');
-    // Any role may reference `coord.leases`, and its open transaction must not block leases and locks. So such changes
-    // wait only for each other, and lock the table at their commit (member-commit.ts).
-    const skipsLock = isAltered && isScriptMember(known) && isSameShape(known, changed);
-    if (skipsLock) yield* wait(txn.lock([catalog.keys.descriptor(id)], undefined, lock));
-    // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
-    // moves the snapshot past them.
-    yield* wait(
-      txn.bumpFence(
-        { tableId: id, version, keepsReads: isAltered && onlyAdds(known, changed), skipsLock },
-        lock,
-      ),
-    );
-    const after = yield* withNamedRelations(catalog, changed, before);
-    yield* catalog.write(after);
-    yield* updateGraph(this, before, after);
-    if (after.kind === 'table') {
-      yield* checkFencedTable(this, known, after);
-      yield* updateReplicaCount(this, known, after);
-      if (after.family !== undefined && !unsettled.has(id)) unsettled.set(id, known);
+    const stored = yield* catalog.descriptorInTxn(given.id);
+    if (!isOwnable(given)) {
+      yield* this.#store(stored, { descriptor: given });
+      return;
     }
-    if (after.kind === 'table' ? mayChangeRefusals(known, after) : after.kind === 'publication')
-      this.#noteRepublished(id, before);
-    yield* propagateTypeChange(this, before, after);
+    const kind = kindOfDescriptor(kinds, given);
+    const before = stored?.kind === given.kind ? stored : undefined;
+    const after = yield* this.#store(stored, yield* kind.beforeWrite(this, before, given));
+    yield* kind.afterWrite(this, before, after);
   }
 
-  #noteRepublished(id: number, before: Descriptor | undefined): void {
-    if (!this.ports.republished.has(id)) this.ports.republished.set(id, before);
+  *#store<D extends Descriptor>(
+    before: Descriptor | undefined,
+    { descriptor, keepsReads = false, skipsLock = false }: PreparedWrite<D>,
+  ): Steps<D> {
+    const { catalog, txn, lock } = this.ports;
+    const { id, version } = descriptor;
+    // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
+    // moves the snapshot past them.
+    yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock }, lock));
+    const after = yield* withNamedRelations(catalog, descriptor, before);
+    yield* catalog.write(after);
+    yield* updateGraph(this, before, after);
+    return after;
   }
 
   /** Removes a descriptor with its names and its dependency edges. It does not look for dependents (see drop.ts). */
@@ -210,7 +181,6 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
     yield* catalog.remove(id);
     yield* updateGraph(this, descriptor, undefined);
-    if (descriptor.kind === 'publication') this.#noteRepublished(id, descriptor);
   }
 
   /**
@@ -223,55 +193,6 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
       const value = encodeGarbage({ tableId: table.id, indexId: id });
       yield* wait(this.ports.txn.put(garbageKey(table.id, id), value, undefined));
     }
-  }
-
-  *changeSequence(
-    sequence: SequenceDescriptor,
-    changes: SequenceChanges,
-  ): Steps<SequenceDescriptor> {
-    const changed = { ...sequence, ...changes, version: sequence.version + 1 };
-    yield* this.write(changed);
-    return changed;
-  }
-
-  /** Locks a sequence and returns its last value. Other sessions cannot advance it until this transaction ends. */
-  *lockSequence(sequence: SequenceDescriptor): Steps<SequenceValue> {
-    const { catalog, txn, lock } = this.ports;
-    const key = catalog.keys.sequence(sequence.stateId);
-    if (!isTemporary(sequence))
-      yield* wait(txn.lock([key], undefined, { ...lock, strength: 'update' }));
-    return yield* this.ports.lastNumber(sequence);
-  }
-
-  /** Restarts a sequence at `changes.first`, or at its START value if that is absent. */
-  *restartSequence(
-    sequence: SequenceDescriptor,
-    changes: SequenceChanges = {},
-  ): Steps<SequenceDescriptor> {
-    yield* this.#forgetState(sequence);
-    const stateId = this.newStateId();
-    return yield* this.changeSequence(sequence, { first: undefined, ...changes, stateId });
-  }
-
-  /** Returns the sequences that the columns own. */
-  *sequencesOf(columns: readonly ColumnDescriptor[]): Steps<readonly SequenceDescriptor[]> {
-    const found: SequenceDescriptor[] = [];
-    for (const id of columns.flatMap(ownedSequenceIds)) {
-      const sequence = yield* this.ports.catalog.descriptorInTxn(id);
-      if (sequence?.kind === 'sequence') found.push(sequence);
-    }
-    return found;
-  }
-
-  *dropSequence(sequence: SequenceDescriptor): Steps<void> {
-    yield* this.remove(sequence);
-    yield* this.#forgetState(sequence);
-  }
-
-  *#forgetState(sequence: SequenceDescriptor): Steps<void> {
-    const { catalog, txn } = this.ports;
-    if (isTemporary(sequence)) return;
-    yield* wait(txn.delete(catalog.keys.sequence(sequence.stateId), undefined));
   }
 
   /**
@@ -299,42 +220,6 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   newStateId(): string {
     return this.ports.uniqueInt().toString(16);
   }
-}
-
-type SequenceChanges = Partial<Omit<SequenceDescriptor, 'kind' | 'id' | 'version'>>;
-
-/**
- * Returns true if both versions have the same columns, indexes and constraints, so that rows written under one are
- * valid under the other.
- */
-function isSameShape(before: TableDescriptor, after: TableDescriptor): boolean {
-  const shapeOf = ({ columns, primary, indexes, checks, foreignKeys }: TableDescriptor): string =>
-    [columns, [primary, ...indexes]].map((all) => all.map(({ id }) => id)).join(';') +
-    [...checks, ...foreignKeys].map(({ name }) => name).join();
-  return shapeOf(before) === shapeOf(after);
-}
-
-/**
- * Returns true if the change only adds to the table. Anything read under the old descriptor then still exists, is
- * decoded the same way and is subject to the same row security.
- */
-function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
-  const isColumnKept = (column: ColumnDescriptor, ordinal: number): boolean => {
-    const now = after.columns[ordinal];
-    if (now?.id !== column.id || now.name !== column.name) return false;
-    return sameType(now.type, column.type) && keepsLabels(column.type, now.type);
-  };
-  const isIndexKept = ({ id }: IndexDescriptor): boolean =>
-    after.indexes.some((index) => index.id === id);
-  return (
-    before.schema === after.schema &&
-    before.name === after.name &&
-    before.primary.id === after.primary.id &&
-    before.rowSecurity === after.rowSecurity &&
-    before.family?.children === after.family?.children &&
-    before.columns.every(isColumnKept) &&
-    before.indexes.every(isIndexKept)
-  );
 }
 
 export function refuse(isRefused: boolean, what: string, hint?: string): void {

@@ -18,10 +18,6 @@ import type { SchemaExpressions } from '../plan/schema-expressions.ts';
 import type { ObjectIds } from './object-ids.ts';
 import type { IndexBuild } from '../exec/indexes/index-filler.ts';
 
-export interface NamedBuild extends IndexBuild {
-  readonly name: string;
-}
-
 /** The role whose privileges apply to a statement. */
 export interface ActingUser {
   readonly oid: number;
@@ -32,9 +28,7 @@ export interface ActingUser {
 }
 
 /** An index that is to be backfilled, with its name for messages. */
-export interface NamedBuild {
-  readonly tableId: number;
-  readonly indexId: number;
+export interface NamedBuild extends IndexBuild {
   readonly name: string;
 }
 

@@ -8,12 +8,21 @@ import { keyName, namespaceOf } from '../catalog/namespaces.ts';
 import { classOf } from '../catalog/system/oids.ts';
 import { kindOf } from '../catalog/tables/table-kinds.ts';
 import { changeObject } from '../ddl/alter-object.ts';
-import type { DescriptorKind, ObjectKind, Place } from '../ddl/object-kind.ts';
+import type {
+  DescriptorKind,
+  ObjectKind,
+  Place,
+  AlterForm,
+  OwnerForm,
+} from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
-import { recordMissingUses } from '../ddl/stored-sql.ts';
+import { recordMissingUses } from './stored-sql.ts';
 import { internalError, SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { ownerAndPrivileges } from './role-references.ts';
+import { mayNameRelations, withRelationRenamed } from '../catalog/named-relations.ts';
+import { descriptorsReferring } from '../ddl/dependency-graph.ts';
+import { staleCopies } from './stale-copies.ts';
 
 export function nothing(): Steps<void> {
   return wait(undefined);
@@ -44,7 +53,12 @@ export function descriptorOperations<K extends Ownable['kind']>(
     impliedDependencies: noDependencies,
     drop: (editor, object) => editor.remove(object),
     setComment: (editor, object, comment) => changeObject(editor, object, { comment }),
+    checkAlter: checkUsualAlter,
+    checkOwner: checkUsualOwner,
     replace: (editor, _before, after) => editor.write(after),
+    beforeWrite: (_editor, _before, descriptor) => wait({ descriptor }),
+    afterWrite: nothing,
+    check: staleCopies,
     roleReferences: ownerAndPrivileges,
     removeRole: nothing,
     upgrade: recordMissingUses,
@@ -53,6 +67,57 @@ export function descriptorOperations<K extends Ownable['kind']>(
 
 export function describeDescriptor(editor: SchemaEditor, object: Descriptor): string {
   return `${kindOf(object)} ${editor.displayName(object)}`;
+}
+
+/** The usual `checkAlter`: renaming an object needs the CREATE privilege on its schema. */
+export function* checkUsualAlter(
+  editor: SchemaEditor,
+  object: Ownable,
+  form: AlterForm,
+): Steps<void> {
+  if (form === 'rename') yield* editor.requireCreatePrivilege(object.schema);
+}
+
+/** The usual `checkOwner`: the user must own the object, and the new owner needs the CREATE privilege on its schema. */
+export function* checkUsualOwner(
+  editor: SchemaEditor,
+  object: Ownable,
+  owner: number,
+): Steps<void> {
+  yield* editor.requireOwner(object);
+  if (!(yield* editor.userPrivileges()).isSuperuser)
+    yield* editor.requireCreatePrivilege(object.schema, owner);
+}
+
+/** `checkOwner` for relations and types. As in PostgreSQL, REASSIGN OWNED needs no privilege for them. */
+export function* checkOwnerUnlessReassigned(
+  editor: SchemaEditor,
+  object: Ownable,
+  owner: number,
+  form: OwnerForm,
+): Steps<void> {
+  if (form !== 'reassign') yield* checkUsualOwner(editor, object, owner);
+}
+
+/** `replace` for a relation. If its name or schema changes, the defaults and checks that name it are rewritten. */
+export function* replaceRelation(
+  editor: SchemaEditor,
+  before: Ownable,
+  after: Ownable,
+): Steps<void> {
+  yield* editor.write(after);
+  if (before.schema === after.schema && before.name === after.name) return;
+  // The default of an identity column is not an object. Its table has an edge from the sequence instead.
+  const mayName = ({ from, type }: Dependency): boolean =>
+    type === 'internal' ||
+    (type === 'normal' && ['default', 'constraint', 'type'].includes(from.kind));
+  for (const { id } of [after, ...(yield* descriptorsReferring(editor, after.id, mayName))]) {
+    // Changing a domain changes the descriptors that embed it, so each one is read again.
+    const holder = yield* editor.descriptor(id);
+    if (holder === undefined || !mayNameRelations(holder)) continue;
+    const renamed = withRelationRenamed(holder, after);
+    if (renamed !== holder) yield* editor.write({ ...renamed, version: holder.version + 1 });
+  }
 }
 
 /** `checkMove` for a kind with its own namespace. */

@@ -22,7 +22,7 @@ import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/sto
 import { decodeComment, decodeExtension, decodeSchema } from '../catalog/store/txn-catalog.ts';
 import { SHARED_CLASSES } from '../catalog/system/oids.ts';
 import { withoutUserList } from '../ddl/older-releases.ts';
-import { withNamedRelations } from '../ddl/relation-literals.ts';
+import { withNamedRelations } from '../ddl/names/relation-literals.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';
 
 export interface BackupSource {

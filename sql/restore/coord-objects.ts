@@ -8,7 +8,7 @@ import { COORD } from '../coord/coord-schema.ts';
 import { leaseRow } from '../coord/leases/lease-rows.ts';
 import { LOADED_TABLE_ID } from '../coord/leases/loaded-leases.ts';
 import { eachBatch, putRow } from '../coord/native-rows.ts';
-import { isScriptMember } from '../ddl/extension-members.ts';
+import { isScriptMember } from '../objects/extension/members.ts';
 import { referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';

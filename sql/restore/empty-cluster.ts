@@ -15,7 +15,7 @@ import type { ExtensionEntry, TxnCatalog } from '../catalog/store/txn-catalog.ts
 import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
 import { COORD } from '../coord/coord-schema.ts';
 import { firstIn } from '../coord/native-rows.ts';
-import { isScriptMember } from '../ddl/extension-members.ts';
+import { isScriptMember } from '../objects/extension/members.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

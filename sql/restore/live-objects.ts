@@ -12,7 +12,7 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
 import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
-import { routinesInSchema } from '../ddl/overloads.ts';
+import { routinesInSchema } from '../ddl/names/overloads.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { idMapOf } from '../objects/remap.ts';
 import { enumOidOf, isFixedOid } from '../types/enumeration.ts';

@@ -14,6 +14,7 @@ import type { BackupDatabase } from './backup-catalog.ts';
 import type { LiveObjects } from './live-objects.ts';
 import type { Restore } from './restore-plan.ts';
 import type { Needed } from './table-selection.ts';
+import { lockSequence, restartSequence } from '../objects/sequence/stored-sequences.ts';
 
 export interface ReusedSequence {
   readonly stored: SequenceDescriptor;
@@ -51,9 +52,9 @@ export function* advanceSequence(
   sequence: ReusedSequence,
 ): Steps<void> {
   const { live } = sequence;
-  const first = restartValue(sequence, yield* editor.lockSequence(live));
+  const first = restartValue(sequence, yield* lockSequence(editor, live));
   if (first === undefined) return;
-  yield* editor.restartSequence(live, { first });
+  yield* restartSequence(editor, live, { first });
   notices.add(
     `sequence ${fullName(live)} continues at ${first}, so that it repeats no restored value`,
   );

@@ -20,10 +20,10 @@ import type { ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.t
 import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { updateGraph } from '../ddl/dependency-graph.ts';
-import { checkFencedTable } from '../ddl/fenced-tables.ts';
+import { checkFencedTable } from '../objects/table/fenced-tables.ts';
 import { kindOfDescriptor, referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
-import { inheritReplicaCount } from '../ddl/table-replicas.ts';
+import { inheritReplicaCount } from '../objects/table/table-replicas.ts';
 import { extensionOfFunction } from '../functions/extension-functions.ts';
 import { unusedFence } from '../objects/database/contents.ts';
 import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';

@@ -8,7 +8,7 @@ import type { TriggerDescriptor } from '../catalog/routines/routines.ts';
 import { kindOf } from '../catalog/tables/table-kinds.ts';
 import { referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
-import { writtenName } from '../ddl/schema-names.ts';
+import { writtenName } from '../ddl/names/schema-names.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { makeOrphansLocal } from '../objects/table/partitions/inheritance-links.ts';

@@ -22,7 +22,7 @@ import { checkLocale } from '../../types/text/collation.ts';
 import { findCollation } from './find-collation.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 
 const OPTIONS = new Set([
   'locale',

@@ -36,7 +36,7 @@ import { isFixedOid } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { removeReplicaCount, inheritReplicaCount } from '../../ddl/table-replicas.ts';
+import { removeReplicaCount, inheritReplicaCount } from '../table/table-replicas.ts';
 import { nameEntriesOf } from '../../catalog/namespaces.ts';
 import { idMapOf } from '../remap.ts';
 

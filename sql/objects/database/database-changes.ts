@@ -31,7 +31,7 @@ import type {
   DropDatabase,
 } from '../../parser/ast/ast-databases.ts';
 import { withObjectOwner } from '../role/owners.ts';
-import { newOwner } from '../../ddl/role-names.ts';
+import { newOwner } from '../../ddl/names/role-names.ts';
 import { changedSettings } from '../role/role-settings.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { copyContents, dropContents } from './contents.ts';

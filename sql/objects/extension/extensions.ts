@@ -14,13 +14,13 @@ import { CLASS } from '../../catalog/system/oids.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { dropAll } from '../../ddl/drop.ts';
-import { requireNoFencedTables } from '../../ddl/fenced-tables.ts';
+import { requireNoFencedTables } from '../table/fenced-tables.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { extensionOfFunction } from '../../functions/extension-functions.ts';
 import type { CreateExtension, DropExtension } from '../../parser/ast/ast-schema.ts';
 import { forgetPrivileges, withObject } from '../role/owners.ts';
-import { dependOnRole } from '../../ddl/role-names.ts';
+import { dependOnRole } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import {
   installStatStatements,

@@ -7,7 +7,7 @@ import { aclTexts } from '../../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { COORD, DUMPED_TABLES } from '../../coord/coord-schema.ts';
-import { isScriptMember } from '../../ddl/extension-members.ts';
+import { isScriptMember } from './members.ts';
 import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
 import { ofNonRelations, ofSchema } from '../../pg-catalog/row-sources.ts';

@@ -55,6 +55,7 @@ export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
   catalogAddress: ({ id }) => [CLASS.extension, id],
   describe: (_editor, { name }) => `extension ${name}`,
   drop: removeExtension,
+  dropPass: 'containers',
   setComment: ({ catalog }, { oid }, text) =>
     catalog.writeComment({ catalog: CLASS.extension, object: oid, text }),
 

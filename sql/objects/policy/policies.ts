@@ -22,10 +22,10 @@ import type {
 import type { AlterTableAction } from '../../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { changeTable } from '../table/partitions/inheritance-links.ts';
-import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
-import { requireRole } from '../../ddl/role-names.ts';
+import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
+import { requireRole } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 
 type Conditions = Pick<PolicyDescriptor, 'using' | 'check'>;
 

@@ -13,7 +13,7 @@ import { isPublishable, listingOf } from '../../catalog/publications.ts';
 import { isSystemRelation, systemRelationInPath } from '../../catalog/system/system-table.ts';
 import { kindOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
-import { bindInTxn } from '../../ddl/names-in-txn.ts';
+import { bindInTxn } from '../../ddl/names/names-in-txn.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

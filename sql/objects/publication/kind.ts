@@ -23,11 +23,19 @@ import {
   noComment,
   partOperations,
 } from '../common-operations.ts';
+import { noteRepublished } from './write-refusals.ts';
+import { wait } from '../../../base/steps.ts';
 
 export const PUBLICATION_KIND: DescriptorKind<PublicationDescriptor> = {
   ...descriptorOperations('publication'),
   describe: (_editor, { name }) => `publication ${name}`,
   checkMove: (editor, _publication, { name }) => requireFreePublicationName(editor, name),
+  checkOwner: checkPublicationOwner,
+  afterWrite: (editor, before, { id }) => wait(noteRepublished(editor, id, before)),
+  *drop(editor, publication) {
+    yield* editor.remove(publication);
+    noteRepublished(editor, publication.id, publication);
+  },
   references(publication) {
     const { id, tables, schemas } = publication;
     const listed = (from: Address, to: Address): Dependency[] => [
@@ -63,6 +71,25 @@ export const PUBLICATION_KIND: DescriptorKind<PublicationDescriptor> = {
 export function* requireFreePublicationName(editor: SchemaEditor, name: string): Steps<void> {
   if (!(yield* editor.isNameTaken(NO_SCHEMA, keyName('publication', name)))) return;
   throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `publication "${name}" already exists`);
+}
+
+function* checkPublicationOwner(
+  editor: SchemaEditor,
+  publication: PublicationDescriptor,
+  owner: number,
+): Steps<void> {
+  if ((yield* editor.userPrivileges()).isSuperuser) return;
+  yield* editor.requireOwner(publication);
+  yield* editor.requireDatabasePrivilege('C', owner);
+  const { name, isForAllTables, schemas } = publication;
+  if (!isForAllTables && schemas.length === 0) return;
+  if ((yield* editor.privilegesOf(owner)).isSuperuser) return;
+  const form = isForAllTables ? 'FOR ALL TABLES' : 'FOR TABLES IN SCHEMA';
+  throw new SqlError(
+    SQLSTATE.INSUFFICIENT_PRIVILEGE,
+    `permission denied to change owner of publication "${name}"`,
+    { hint: `The owner of a ${form} publication must be a superuser.` },
+  );
 }
 
 /** Removes all entries that the statement drops at once, so that the publication is written only once. */

@@ -13,10 +13,9 @@ import {
   PUBLISHED_OPERATIONS,
   undefinedPublication,
 } from '../../catalog/publications.ts';
-import { ownerOf } from '../../catalog/roles/role-privileges.ts';
-import { moveObject, setOwner } from '../../ddl/alter-object.ts';
+import { moveObject, alterObject } from '../../ddl/alter-object.ts';
 import { edgesAround } from '../../ddl/dependency-graph.ts';
-import { dependOnRole, newOwner } from '../../ddl/role-names.ts';
+import { dependOnRole } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -76,12 +75,8 @@ export function* alterPublication(
 ): Steps<void> {
   const before = yield* findPublication(editor, name.name);
   if (before === undefined) throw undefinedPublication(name.name);
-  if (change.kind === 'owner to') {
-    const { oid } = yield* newOwner(editor, change.name);
-    if (oid === ownerOf(before)) return;
-    yield* checkPublicationOwner(editor, before, oid);
-    return yield* setOwner(editor, before, oid);
-  }
+  if (change.kind === 'owner to')
+    return yield* alterObject(editor, before, { ...change, kind: 'owner to' });
   yield* editor.requireOwner(before);
   const next = { ...before, version: before.version + 1 };
   switch (change.kind) {
@@ -131,26 +126,6 @@ function* requireNoRootRules(
       },
     );
   }
-}
-
-/** Checks that the user may give the publication to the role `owner`. */
-export function* checkPublicationOwner(
-  editor: SchemaEditor,
-  publication: PublicationDescriptor,
-  owner: number,
-): Steps<void> {
-  if ((yield* editor.userPrivileges()).isSuperuser) return;
-  yield* editor.requireOwner(publication);
-  yield* editor.requireDatabasePrivilege('C', owner);
-  const { name, isForAllTables, schemas } = publication;
-  if (!isForAllTables && schemas.length === 0) return;
-  if ((yield* editor.privilegesOf(owner)).isSuperuser) return;
-  const form = isForAllTables ? 'FOR ALL TABLES' : 'FOR TABLES IN SCHEMA';
-  throw new SqlError(
-    SQLSTATE.INSUFFICIENT_PRIVILEGE,
-    `permission denied to change owner of publication "${name}"`,
-    { hint: `The owner of a ${form} publication must be a superuser.` },
-  );
 }
 
 function* requireSuperuser(editor: SchemaEditor, action: string): Steps<void> {

@@ -18,6 +18,15 @@ import {
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { changeTable, descendantsOf } from '../table/partitions/inheritance-links.ts';
 
+/** Records that a table or publication has changed. `before` is kept only for the statement's first change. */
+export function noteRepublished(
+  { ports: { republished } }: SchemaEditor,
+  id: number,
+  before: Descriptor | undefined,
+): void {
+  if (!republished.has(id)) republished.set(id, before);
+}
+
 export function* updateWriteRefusals(editor: SchemaEditor): Steps<void> {
   const { catalog, republished } = editor.ports;
   if (republished.size === 0) return;

@@ -8,7 +8,7 @@ import type { Acl } from '../../catalog/roles/acl.ts';
 import { PUBLIC, changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
 import { lettersOf, withoutMaintain } from './grants.ts';
 import { DEFAULT_KINDS } from './owners.ts';
-import { granteeOid, requireRole } from '../../ddl/role-names.ts';
+import { granteeOid, requireRole } from '../../ddl/names/role-names.ts';
 import type { DefaultPrivileges, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 
 const KINDS: Readonly<Record<string, DefaultPrivileges['kind']>> = {

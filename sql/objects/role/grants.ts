@@ -16,7 +16,7 @@ import type {
 import { asRelation, columnsByName } from '../../catalog/descriptors.ts';
 import { findFunction } from '../routine/function-lookup.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 import { systemRelationInPath } from '../../catalog/system/system-table.ts';
 import { NO_TYPES, resolveTypeName } from '../../catalog/types/type-names.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
@@ -35,10 +35,11 @@ import { SYSTEM_SCHEMAS } from '../../catalog/store/txn-catalog.ts';
 import { withObject } from './owners.ts';
 import type { Owned, RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { aclOf, ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
-import { granteeOid, requireRole } from '../../ddl/role-names.ts';
+import { granteeOid, requireRole } from '../../ddl/names/role-names.ts';
 import type { OwnedObjectKind, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { findRoutine, routinesIn } from '../routine/named-routines.ts';
 import { replaceRoutine } from '../routine/stored-routines.ts';
+import { changeSequence } from '../sequence/stored-sequences.ts';
 
 /** The name of each object kind in error messages. */
 const NOUNS: Readonly<Record<AclKind, string>> = {
@@ -226,7 +227,7 @@ function* grantOnRelation(
   const acl = letters === '' ? relation.acl : aclAfterChange(editor, target, change, letters);
   const after = { ...relation, acl };
   if (isSequence) {
-    yield* editor.changeSequence(relation, { acl });
+    yield* changeSequence(editor, relation, { acl });
     return;
   }
   const wanted = new Map<string, string>();

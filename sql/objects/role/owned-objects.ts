@@ -1,28 +1,24 @@
 /** REASSIGN OWNED and DROP OWNED, which remove a role's dependencies so that it can be dropped. */
 import type { Steps } from '../../../base/steps.ts';
-import { addressAt, addressOf } from '../../catalog/dependencies.ts';
+import { addressOf } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
-import { asRelation, isOwnable } from '../../catalog/descriptors.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
 import { mentions, withoutRole } from '../../catalog/roles/acl.ts';
-import { databaseWithOid } from '../../catalog/roles/databases.ts';
-import { denied } from '../../catalog/roles/denials.ts';
 import type { Owned, RolePrivileges } from '../../catalog/roles/role-privileges.ts';
-import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import { ownerOf } from '../../catalog/roles/role-privileges.ts';
 import type { OwnedObject, Role } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { changeObject, setOwner } from '../../ddl/alter-object.ts';
 import { dropAll } from '../../ddl/drop.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { schemaAddress } from '../schema/kind.ts';
 import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { withObject, withObjectOwner } from './owners.ts';
-import { requireRole } from '../../ddl/role-names.ts';
+import { requireRole } from '../../ddl/names/role-names.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
-import { checkPublicationOwner } from '../publication/publications.ts';
-import { reassignSubscriptions } from '../subscription/subscription-changes.ts';
+import { LISTED_KINDS, reassignListed } from './listed-objects.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -52,47 +48,29 @@ function* descriptorsOf(editor: SchemaEditor): Steps<readonly Ownable[]> {
   return (yield* editor.ports.catalog.all()).filter(isOwnable);
 }
 
-/** Returns true if the role owns the object. A column's sequence does not count, because it follows its table. */
-function isOwnedDirectly(object: Ownable, role: Role): boolean {
-  const isPart = object.kind === 'sequence' && object.ownedBy !== undefined;
-  return !isPart && ownerOf(object) === role.oid;
-}
-
-/**
- * Transfers everything that `from` owns to `to`. Relations, types and casts need no further privilege. Other objects
- * need the same privileges as for ALTER ... OWNER TO.
- */
+/** Transfers everything that `from` owns to `to`. */
 function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
-  const { isSuperuser } = yield* editor.userPrivileges();
   for (const { id } of yield* descriptorsOf(editor)) {
     // Read the object again, because reassigning a function writes new versions of the tables that call it.
     const object = yield* editor.ports.catalog.descriptorInTxn(id);
-    if (object === undefined || !isOwnable(object) || !isOwnedDirectly(object, from)) continue;
-    const isCast = object.kind === 'routine' && object.word === 'cast';
-    const isFree = isCast || object.kind === 'type' || asRelation(object) !== undefined;
-    if (object.kind === 'publication') yield* checkPublicationOwner(editor, object, to.oid);
-    else if (!isSuperuser && !isFree) yield* editor.requireCreatePrivilege(object.schema, to.oid);
+    if (object === undefined || !isOwnable(object) || ownerOf(object) !== from.oid) continue;
+    yield* kindOfDescriptor(editor.ports.kinds, object).checkOwner(
+      editor,
+      object,
+      to.oid,
+      'reassign',
+    );
     yield* setOwner(editor, object, to.oid);
   }
-  let roles = yield* editor.rolesInTxn();
-  for (const object of roles.objects) {
-    if (ownerOf(object) !== from.oid) continue;
-    if (object.kind === 'n') yield* editor.requireCreateSchemaPrivilege();
-    const mayCreate =
-      isSuperuser || roleWithOid(roles, editor.ports.user.oid)?.createsDatabases === true;
-    if (object.kind === 'd' && !mayCreate)
-      throw denied('permission denied to change owner of database');
-    roles = withObjectOwner(roles, object.kind, object.of, to.oid);
-  }
-  yield* editor.writeRoles(yield* reassignSubscriptions(editor, roles, { from, to }));
+  yield* reassignListed(editor, from, to);
 }
 
 function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {
   const isOwned = (object: Owned): boolean => owners.some(({ oid }) => oid === ownerOf(object));
   const owned = (yield* descriptorsOf(editor)).filter(isOwned).map(addressOf);
   for (const { kind, of } of (yield* editor.rolesInTxn()).objects.filter(isOwned)) {
-    if (kind === 'n') owned.push(yield* schemaAddress(editor, String(of)));
-    if (kind === 'e') owned.push(addressAt('extension', Number(of)));
+    const address = LISTED_KINDS[kind].address?.(editor, of);
+    if (address !== undefined) owned.push(yield* address);
   }
   yield* dropAll(
     editor,
@@ -139,10 +117,9 @@ function* revokeAll(editor: SchemaEditor, role: number): Steps<void> {
   }
   let roles = yield* editor.rolesInTxn();
   const nameOf = ({ kind, of }: OwnedObject): string =>
-    (kind === 'd' ? databaseWithOid(roles, Number(of))?.name : undefined) ?? String(of);
+    LISTED_KINDS[kind].name?.(roles, of) ?? String(of);
   for (const object of roles.objects) {
-    // DROP OWNED neither drops nor reassigns databases.
-    if (ownerOf(object) === role && object.kind === 'd') continue;
+    if (ownerOf(object) === role && LISTED_KINDS[object.kind].outlivesDropOwned) continue;
     if (ownerOf(object) === role) roles = withObjectOwner(roles, object.kind, object.of, BOOTSTRAP);
     else if (mentions(object.acl, role) && mayRevoke(editor, privileges, object, nameOf(object)))
       roles = withObject(roles, { ...object, acl: left(object.acl) });

@@ -7,8 +7,8 @@ import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
-import { checkSchemaChange } from '../../ddl/extension-members.ts';
-import { dependOnRole, newOwner } from '../../ddl/role-names.ts';
+import { checkSchemaChange } from '../extension/members.ts';
+import { dependOnRole, newOwner } from '../../ddl/names/role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
 import { withOwner, ownedObject } from '../../catalog/roles/role-privileges.ts';
 import type {

@@ -19,7 +19,7 @@ import type {
 } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { passwordToStore } from './passwords.ts';
-import { requireRole, newRoleName, noRole } from '../../ddl/role-names.ts';
+import { requireRole, newRoleName, noRole } from '../../ddl/names/role-names.ts';
 import { changedSettings } from './role-settings.ts';
 import { describeUse, usesElsewhere, usesOfRole } from './role-uses.ts';
 

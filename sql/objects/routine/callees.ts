@@ -17,7 +17,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { UNKNOWN, typeOid } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName, typeOfOid } from '../../types/type-registry.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { routinesNamed } from '../../ddl/overloads.ts';
+import { routinesNamed } from '../../ddl/names/overloads.ts';
 import { areSameTypes } from './stored-routines.ts';
 
 type Name = Pick<QualifiedName, 'schema' | 'name'>;

@@ -29,7 +29,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, displayName, isStringCategory } from '../../types/type-registry.ts';
 import { withModifier } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
-import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { refuse } from '../../ddl/schema-editor.ts';

@@ -45,7 +45,7 @@ import {
   withoutCollation,
 } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName, categoryOf } from '../../types/type-registry.ts';
-import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { invalidDefinition, withOptions } from './routine-options.ts';

@@ -15,11 +15,13 @@ import {
   removeRoutine,
   replaceRoutine,
 } from './stored-routines.ts';
-import { descriptorOperations } from '../common-operations.ts';
+import { descriptorOperations, checkUsualOwner } from '../common-operations.ts';
 import { onExtension, onTypes, onUses } from '../references.ts';
 import { remapRoutine } from '../remap.ts';
 import { resolveStoredNames } from './upgrade.ts';
 import { ownerAndPrivileges } from '../role-references.ts';
+import { withMembership } from '../extension/members.ts';
+import { wait } from '../../../base/steps.ts';
 
 export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   ...descriptorOperations('routine'),
@@ -65,6 +67,14 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
         usesOfRoutine(routine).filter(({ relationId }) => relationId !== id),
       ),
     ];
+  },
+
+  beforeWrite: (editor, before, routine) =>
+    wait({ descriptor: withMembership(editor, before, routine) }),
+
+  *checkOwner(editor, routine, owner, form) {
+    if (routine.word !== 'cast' || form !== 'reassign')
+      yield* checkUsualOwner(editor, routine, owner);
   },
 
   *checkMove(editor, routine, to) {

@@ -8,7 +8,7 @@ import { Scope } from '../../binder/scope.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { typesEmbeddedIn } from '../../catalog/types/embedded-types.ts';
 import { contextIn, contextOf } from '../../compile/row-expressions.ts';
-import { callsIn } from '../../ddl/named-types.ts';
+import { callsIn } from '../../ddl/names/named-types.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';

@@ -10,7 +10,7 @@ import type { FunctionName } from '../../parser/ast/ast-roles.ts';
 import type { AlterRoutine, DropRoutine, RoutineWord } from '../../parser/ast/ast-routine.ts';
 import { findFunction } from './function-lookup.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 import { findRoutine } from './named-routines.ts';
 import { withOptions } from './routine-options.ts';
 import { replaceRoutine } from './stored-routines.ts';

@@ -9,7 +9,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { updateTriggerRoutineVersion } from '../trigger/stored-triggers.ts';
-import { findOverloads, routinesInSchema } from '../../ddl/overloads.ts';
+import { findOverloads, routinesInSchema } from '../../ddl/names/overloads.ts';
 import { propagateToCallers } from './routine-callers.ts';
 
 export function areSameTypes(a: readonly SqlType[], b: readonly SqlType[]): boolean {

@@ -8,7 +8,7 @@ import { isTemporaryId, pathOfRoutines } from '../../catalog/temporary/temporary
 import { SqlError } from '../../errors/sql-error.ts';
 import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
 import { resolveDefault, resolveStandardBody } from './create-routine.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
 

@@ -46,6 +46,7 @@ export const SCHEMA_KIND: ObjectKind<SchemaEntry> = {
     return (yield* schemasIn(catalog)).find(({ oid }) => oid === id);
   },
   catalogAddress: ({ id }) => [CLASS.schema, id],
+  dropPass: 'containers',
   describe: (_editor, { name }) => `schema ${name}`,
   setComment: ({ catalog }, schema, comment) => catalog.writeSchema({ ...schema, comment }),
 

@@ -24,8 +24,9 @@ import { decodeText } from '../../types/text-format.ts';
 import { changeTable, tableWithId } from '../table/partitions/inheritance-links.ts';
 import { ownedBy } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 import { schemaOfNew } from '../../ddl/temporary-objects.ts';
+import { changeSequence, lockSequence, restartSequence } from './stored-sequences.ts';
 
 const BOUNDS: ReadonlyMap<string, readonly [bigint, bigint]> = new Map([
   ['int2', [-32768n, 32767n]],
@@ -92,13 +93,13 @@ export function* changeOptions(
   const options = optionsOf(editor, list);
   const numbers = sequenceNumbers(options, type, sequence);
   if (type.oid !== sequence.type.oid || list.some(({ name }) => name !== 'owned by')) {
-    const now = yield* editor.lockSequence(sequence);
+    const now = yield* lockSequence(editor, sequence);
     const restart = { last: BigInt(options.get('restart') ?? numbers.start), isCalled: false };
     const state = options.has('restart') ? restart : now;
     checkWithin('RESTART', state.last, numbers);
     // The transaction continues with a copy of the sequence's state, so its own `nextval` does not wait for the lock
     // that it has just taken.
-    const changed = yield* editor.restartSequence(sequence, {
+    const changed = yield* restartSequence(editor, sequence, {
       ...numbers,
       type,
       first: state.last,
@@ -160,7 +161,7 @@ function* setOwner(
     yield* editor.write(builder.finish());
     ownedBy = { tableId: found.id, columnId };
   }
-  return yield* editor.changeSequence(sequence, { ownedBy });
+  return yield* changeSequence(editor, sequence, { ownedBy });
 }
 
 /** Removes the sequence from the column that owns it. */

@@ -16,7 +16,7 @@ import type { AlterStatistics, CreateStatistics } from '../../parser/ast/ast-mai
 import type { Expr, QualifiedName } from '../../parser/ast/ast.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { refuse } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 import { statisticsTarget } from '../table/table-tuning.ts';
 
 const COLUMNS_MAX = 8;

@@ -8,7 +8,7 @@ import { denied, notOwner } from '../../catalog/roles/denials.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { subscriptionsIn, subscriptionsOf } from '../../catalog/roles/subscriptions.ts';
-import { newOwner } from '../../ddl/role-names.ts';
+import { newOwner } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, invalidParameterValue, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

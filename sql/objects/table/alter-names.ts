@@ -8,7 +8,7 @@ import { printExpression } from '../../parser/print/print.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex, columnsByName } from '../../catalog/descriptors.ts';
 import { usesColumn } from '../../catalog/tables/index-parts.ts';
-import type { Found } from '../../ddl/schema-names.ts';
+import type { Found } from '../../ddl/names/schema-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { TableBuilder, checkColumnName } from '../../catalog/tables/table-builder.ts';
 import { generatedFrom } from '../../catalog/tables/generated.ts';

@@ -26,7 +26,7 @@ import { dropExpression } from './columns/generated-columns.ts';
 import { preferLeaders } from './leader-preference.ts';
 import { changeRowSecurity } from '../policy/policies.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import type { Found } from '../../ddl/schema-names.ts';
+import type { Found } from '../../ddl/names/schema-names.ts';
 import { checkTableParameters, parametersAfter } from './storage-parameters.ts';
 import { checkMaterializedViewAction, tune, tuneIndex } from './table-tuning.ts';
 import { switchTriggers } from '../trigger/trigger-changes.ts';

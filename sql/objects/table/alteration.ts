@@ -22,7 +22,7 @@ import type { Reference } from './constraints/foreign-keys.ts';
 import { updateReferencedTables, verifyReference } from './constraints/foreign-keys.ts';
 import { changeTable, tableWithId } from './partitions/inheritance-links.ts';
 import { requireExecuteOnIndex } from '../../ddl/execute-privileges.ts';
-import { requireTokenUnlessEmpty } from '../../ddl/fenced-tables.ts';
+import { requireTokenUnlessEmpty } from './fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;

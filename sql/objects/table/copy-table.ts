@@ -20,11 +20,12 @@ import type { LikeClause, LikeOption, SequenceOption } from '../../parser/ast/as
 import { parseExpression } from '../../parser/parse.ts';
 import { systemRelationInPath } from '../../catalog/system/system-table.ts';
 import { addOwnedSequence, copyDefault } from './columns/column-defaults.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
+import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 import { asWritten, isExclusion } from '../../catalog/tables/exclusion.ts';
 import { copyStatistics } from '../statistics/column-groups.ts';
+import { sequencesOf } from '../sequence/stored-sequences.ts';
 
 /** The INCLUDING options. Column names, types and NOT NULL are always copied. */
 export type Copied = readonly LikeOption[];
@@ -124,7 +125,7 @@ function* sequenceOptionsOf(
   editor: SchemaEditor,
   column: ColumnDescriptor,
 ): Steps<readonly SequenceOption[]> {
-  const [sequence] = yield* editor.sequencesOf([column]);
+  const [sequence] = yield* sequencesOf(editor, [column]);
   const { start, increment, min: minvalue, max: maxvalue, cache, cycles } = must(sequence);
   const numbers = Object.entries({ start, increment, minvalue, maxvalue, cache });
   return [

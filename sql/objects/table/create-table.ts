@@ -12,7 +12,7 @@ import { collationOfDescriptor, namedIndexes } from '../../catalog/descriptors.t
 import { withEmbeddedTypes } from '../../catalog/types/embedded-types.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { NO_TYPES, resolveTypeName, serialType } from '../../catalog/types/type-names.ts';
-import { withQualifiedStrings } from '../../ddl/relation-literals.ts';
+import { withQualifiedStrings } from '../../ddl/names/relation-literals.ts';
 import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type {
@@ -37,9 +37,9 @@ import { addForeignKey, updateReferencedTables, timingOf } from './constraints/f
 import { checkGenerated } from './columns/generated-columns.ts';
 import { namesOfElements } from './indexes/index-columns.ts';
 import { indexOptionsOf } from './indexes/index-options.ts';
-import { typesNamedIn } from '../../ddl/named-types.ts';
+import { typesNamedIn } from '../../ddl/names/named-types.ts';
 import { ownedByUser } from '../role/owners.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
+import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import {
   checkAccessMethod,

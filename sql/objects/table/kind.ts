@@ -7,14 +7,19 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../../catalog/descriptors.ts';
-import { isPartition } from '../../catalog/partitions/inheritance-tree.ts';
+import { isPartition, childIdsOf } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Inheritance } from '../../catalog/partitions/inheritance.ts';
 import { indexOfKey } from '../../catalog/partitions/partition-map.ts';
 import { usesColumn } from '../../catalog/tables/index-parts.ts';
 import { typesOfPartitionKey } from '../../catalog/types/embedded-types.ts';
-import type { DescriptorKind, IdMap } from '../../ddl/object-kind.ts';
-import { removeReplicaCount } from '../../ddl/table-replicas.ts';
-import { descriptorOperations, requireFreeRelationPlace } from '../common-operations.ts';
+import type { DescriptorKind, IdMap, CheckedCatalog } from '../../ddl/object-kind.ts';
+import { removeReplicaCount } from './table-replicas.ts';
+import {
+  descriptorOperations,
+  requireFreeRelationPlace,
+  checkOwnerUnlessReassigned,
+  replaceRelation,
+} from '../common-operations.ts';
 import { policyReferences, policyRoleReferences, remapPolicies } from '../policy/kind.ts';
 import { removeRoleFromPolicies } from '../policy/policies.ts';
 import { ofTypeDefinition, onExtension, onTypes } from '../references.ts';
@@ -36,10 +41,19 @@ import { constraintReferences } from './constraints/kind.ts';
 import { indexReferences } from './indexes/kind.ts';
 import { requireTokenToDrop } from './partitions/inheritance-fencing.ts';
 import { removeChildFromParent } from './partitions/inheritance-links.ts';
+import { afterTableWrite, beforeTableWrite } from './table-writes.ts';
+import { sequencesOf } from '../sequence/stored-sequences.ts';
+import { moveObject } from '../../ddl/alter-object.ts';
+import { staleCopies } from '../stale-copies.ts';
+import { nameEntriesOf } from '../../catalog/namespaces.ts';
+import { hasWriteRefusals, writeRefusalsOf } from '../../catalog/tables/replica-identity.ts';
+import { withRowRenamed } from '../../catalog/tables/own-references.ts';
 
 export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
   ...descriptorOperations('table'),
-  checkMove: requireFreeRelationPlace,
+  checkOwner: checkOwnerUnlessReassigned,
+  beforeWrite: beforeTableWrite,
+  afterWrite: afterTableWrite,
   roleReferences: (table) => [...ownerAndPrivileges(table), ...policyRoleReferences(table)],
   removeRole: removeRoleFromPolicies,
 
@@ -76,6 +90,32 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
     return (yield* referencesToAncestors(editor, table)).map(({ from, key }) =>
       dependency(addressAt('constraint', from.id, key.oid), addressOf(table)),
     );
+  },
+
+  *checkMove(editor, table, to) {
+    yield* requireFreeRelationPlace(editor, table, to);
+    if (to.schema === table.schema) return;
+    for (const [name, { kind }] of nameEntriesOf(table))
+      if (kind === 'index') yield* editor.requireFreeName(to.schema, name);
+  },
+
+  /** The sequences that the columns own follow the table into another schema. */
+  *replace(editor, before, after) {
+    const { schema, name, columns } = after;
+    yield* replaceRelation(editor, before, name === before.name ? after : withRowRenamed(after));
+    if (schema === before.schema) return;
+    for (const sequence of yield* sequencesOf(editor, columns)) {
+      if (sequence.schema !== schema)
+        yield* moveObject(editor, sequence, { schema, name: sequence.name });
+    }
+  },
+
+  *check(table, catalog) {
+    yield* staleCopies(table, catalog);
+    yield* missingBackPointers(table, catalog);
+    const refusals = writeRefusalsOf(table, catalog.ofKind('publication'), catalog.byId);
+    if (!hasWriteRefusals(table, refusals))
+      yield 'refuses other writes than its publications require';
   },
 
   *drop(editor, table, isDropped) {
@@ -123,6 +163,27 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
     };
   },
 };
+
+/** Checks the links that both tables record, because statements need them without reading the dependency graph. */
+function* missingBackPointers(table: TableDescriptor, { byId }: CheckedCatalog): Iterable<string> {
+  const { id } = table;
+  const tableOf = (other: number): TableDescriptor | undefined => {
+    const found = byId(other);
+    return found?.kind === 'table' ? found : undefined;
+  };
+  for (const { referencedTableId: other } of table.foreignKeys) {
+    if (other !== id && !tableOf(other)?.referencedBy?.some(({ tableId }) => tableId === id))
+      yield `is not listed by table ${other}, which it references`;
+  }
+  for (const other of table.family?.parentIds ?? []) {
+    if (!tableOf(other)?.family?.children.some(({ tableId }) => tableId === id))
+      yield `is not listed by its parent ${other}`;
+  }
+  for (const other of childIdsOf(table)) {
+    if (!tableOf(other)?.family?.parentIds.includes(id))
+      yield `lists table ${other}, which is not its child`;
+  }
+}
 
 function remapColumn(column: ColumnDescriptor, ids: IdMap): ColumnDescriptor {
   return {

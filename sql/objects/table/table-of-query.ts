@@ -7,7 +7,7 @@ import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
 import { formatType } from '../../types/type-registry.ts';
 import { hasFields } from '../../types/sql-type.ts';
 import { beginTable, storeNewTable } from './create-table.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
+import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { checkTableParameters } from './storage-parameters.ts';

@@ -8,8 +8,9 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Truncate } from '../../parser/ast/ast-change.ts';
 import { referencesTo, referencesToAncestors } from './constraints/foreign-keys.ts';
 import { descendantsOf } from './partitions/inheritance-links.ts';
-import { requireFencingToken } from '../../ddl/fenced-tables.ts';
+import { requireFencingToken } from './fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { restartSequence, sequencesOf } from '../sequence/stored-sequences.ts';
 
 /**
  * Runs TRUNCATE by giving each table a new version with new, empty indexes. A transaction that read the old version
@@ -36,8 +37,8 @@ function* empty(
     yield* editor.write(builder.finish());
     yield* editor.discard(table, [table.primary, ...table.indexes]);
     if (!statement.restartIdentity) continue;
-    for (const sequence of yield* editor.sequencesOf(table.columns)) {
-      yield* editor.restartSequence(sequence);
+    for (const sequence of yield* sequencesOf(editor, table.columns)) {
+      yield* restartSequence(editor, sequence);
     }
   }
 }

@@ -16,7 +16,7 @@ import type { QualifiedName, TypeName } from '../../parser/ast/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import { typeOid } from '../../types/sql-type.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
+import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 interface TypedColumn {

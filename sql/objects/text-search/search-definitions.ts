@@ -18,7 +18,7 @@ import {
   requireConfiguration,
   requireDictionary,
   undefinedSearchObject,
-} from '../../ddl/search-lookup.ts';
+} from '../../ddl/names/search-lookup.ts';
 
 type Definition = Pick<DictionaryDescriptor, 'template' | 'options'>;
 

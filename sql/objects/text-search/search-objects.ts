@@ -29,7 +29,11 @@ import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { changedMappings, newDictionary, newMappings, withOptions } from './search-definitions.ts';
-import { findUserDefined, undefinedSearchObject, builtInOid } from '../../ddl/search-lookup.ts';
+import {
+  findUserDefined,
+  undefinedSearchObject,
+  builtInOid,
+} from '../../ddl/names/search-lookup.ts';
 
 export function* changeSearchObject(
   editor: SchemaEditor,

@@ -21,10 +21,10 @@ import type {
 } from '../../parser/ast/ast-routine.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { descendantsOf } from '../table/partitions/inheritance-links.ts';
-import { withNamesInTxn } from '../../ddl/names-in-txn.ts';
+import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
 import { findRoutine } from '../routine/named-routines.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 import type { Triggered } from './stored-triggers.ts';
 import { otherTriggers, writeTriggers } from './stored-triggers.ts';
 import { checkTrigger } from './trigger-rules.ts';

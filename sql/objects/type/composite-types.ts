@@ -14,7 +14,7 @@ import { categoryOf, displayName } from '../../types/type-registry.ts';
 import { rejectTypeChangeIfUsed } from '../table/columns/alter-columns.ts';
 import { collatedType } from '../table/create-table.ts';
 import { alterTableWithDescendants } from '../table/partitions/inheritance-alter.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
+import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { actionFor, tablesOfType, withTypeDetached } from '../table/typed-tables.ts';
 

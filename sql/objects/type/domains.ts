@@ -4,7 +4,7 @@ import { chooseName } from '../../catalog/tables/constraint-names.ts';
 import type { TypeDescriptor } from '../../catalog/descriptors.ts';
 import { resolveAnyType } from '../../catalog/types/type-names.ts';
 import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';
-import { qualifiedDefault, withQualifiedStrings } from '../../ddl/relation-literals.ts';
+import { qualifiedDefault, withQualifiedStrings } from '../../ddl/names/relation-literals.ts';
 import { SqlError, datatypeMismatch, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CheckConstraint, ColumnConstraint } from '../../parser/ast/ast-schema.ts';
@@ -17,8 +17,8 @@ import { categoryOf } from '../../types/type-registry.ts';
 import { withoutDomain } from '../../types/sql-type.ts';
 import { domainType, embedsType } from '../../types/user-types.ts';
 import { collatedType } from '../table/create-table.ts';
-import { typesNamedIn } from '../../ddl/named-types.ts';
-import { checkColumnType } from '../../ddl/type-usage.ts';
+import { typesNamedIn } from '../../ddl/names/named-types.ts';
+import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 export function* defineDomain(

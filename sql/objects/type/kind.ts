@@ -10,7 +10,13 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { ENUM_ARRAY_OID_OFFSET, isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import type { RangeTypeName, SqlType } from '../../types/sql-type.ts';
-import { descriptorOperations, noComment, noDependencies, nothing } from '../common-operations.ts';
+import {
+  descriptorOperations,
+  noComment,
+  noDependencies,
+  nothing,
+  checkOwnerUnlessReassigned,
+} from '../common-operations.ts';
 import {
   ofTypeDefinition,
   onDeclaredType,
@@ -21,6 +27,7 @@ import {
 } from '../references.ts';
 import { remapDomain, remapFields, remapUses, remapLabels } from '../remap.ts';
 import { requireFreeTypeName } from './user-types.ts';
+import { propagateTypeChange } from './type-propagation.ts';
 
 function describeType(editor: SchemaEditor, type: SqlType): string {
   return `type ${editor.typeDisplayName(type)}`;
@@ -29,6 +36,9 @@ function describeType(editor: SchemaEditor, type: SqlType): string {
 export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
   ...descriptorOperations('type'),
   describe: (editor, type) => describeType(editor, typeOf(type)),
+  checkAlter: nothing,
+  checkOwner: checkOwnerUnlessReassigned,
+  afterWrite: propagateTypeChange,
 
   references(type) {
     const { id, domain, attributes = [], ranges, namedRelations } = type;
@@ -123,4 +133,7 @@ function derivedTypeKind(oidOf: (id: number) => number): ObjectKind<SqlType> {
 }
 
 export const ROW_TYPE_KIND = derivedTypeKind((id) => id);
-export const ARRAY_TYPE_KIND = derivedTypeKind((id) => ENUM_ARRAY_OID_OFFSET + id);
+export const ARRAY_TYPE_KIND: ObjectKind<SqlType> = {
+  ...derivedTypeKind((id) => ENUM_ARRAY_OID_OFFSET + id),
+  isCreatedFirst: true,
+};

@@ -24,7 +24,7 @@ import { alterLabels, defineLabels } from './enum-types.ts';
 import { defineRange } from './range-types.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { writtenName } from '../../ddl/schema-names.ts';
+import { writtenName } from '../../ddl/names/schema-names.ts';
 
 export function* createType(editor: SchemaEditor, statement: CreateType): Steps<void> {
   const { name } = statement.name;

@@ -16,6 +16,8 @@ import {
   nothing,
   partOperations,
   requireFreeRelationPlace,
+  checkOwnerUnlessReassigned,
+  replaceRelation,
 } from '../common-operations.ts';
 import {
   ofTypeDefinition,
@@ -26,10 +28,14 @@ import {
 } from '../references.ts';
 import { remapFields, remapUses } from '../remap.ts';
 import { remapTriggers, triggerReferences } from '../trigger/kind.ts';
+import { propagateTypeChange } from '../type/type-propagation.ts';
 
 export const VIEW_KIND: DescriptorKind<ViewDescriptor> = {
   ...descriptorOperations('view'),
   checkMove: requireFreeRelationPlace,
+  checkOwner: checkOwnerUnlessReassigned,
+  replace: replaceRelation,
+  afterWrite: propagateTypeChange,
 
   references(view) {
     const { id } = view;

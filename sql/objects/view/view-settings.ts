@@ -2,7 +2,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { queryOf } from '../../binder/queries/views.ts';
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
-import { qualifiedDefault } from '../../ddl/relation-literals.ts';
+import { qualifiedDefault } from '../../ddl/names/relation-literals.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterTableAction } from '../../parser/ast/ast-schema.ts';

@@ -19,7 +19,7 @@ import {
   privilegeLetter,
   privilegeName,
 } from '../../catalog/roles/acl.ts';
-import { noRole } from '../../ddl/role-names.ts';
+import { noRole } from '../../ddl/names/role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
 import {
   ownedObject,

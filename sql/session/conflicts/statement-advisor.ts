@@ -14,7 +14,7 @@ import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RowAccess } from '../../catalog/roles/row-access.ts';
 import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';
-import { isScriptMember } from '../../ddl/extension-members.ts';
+import { isScriptMember } from '../../objects/extension/members.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';

@@ -5,7 +5,7 @@
 import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
-import { isScriptMember } from '../../ddl/extension-members.ts';
+import { isScriptMember } from '../../objects/extension/members.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 /** The wait is short, because revocations queue behind it. */

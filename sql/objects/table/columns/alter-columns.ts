@@ -9,10 +9,10 @@ import { resolveTypeName, writtenType } from '../../../catalog/types/type-names.
 import { directDependents } from '../../../ddl/dependency-graph.ts';
 import { dropAll } from '../../../ddl/drop.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
-import { typesNamedIn } from '../../../ddl/named-types.ts';
+import { typesNamedIn } from '../../../ddl/names/named-types.ts';
 import { describeObject } from '../../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
-import { checkColumnType } from '../../../ddl/type-usage.ts';
+import { checkColumnType } from '../../../ddl/names/type-usage.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { evaluating } from '../../../exec/evaluation-wait.ts';
@@ -29,6 +29,7 @@ import { descendantsOf } from '../partitions/inheritance-links.ts';
 import { refuseDefault, setIdentityType } from './alter-identity.ts';
 import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
 import { isOnlyWidened } from './stored-form.ts';
+import { changeSequence, sequencesOf } from '../../sequence/stored-sequences.ts';
 
 export function* addColumnAction(
   alteration: Alteration,
@@ -195,8 +196,8 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   for (const reference of references) {
     if (reference.key.isNotValidated !== true) verifyLater(alteration, reference);
   }
-  for (const sequence of yield* editor.sequencesOf([column])) {
-    yield* editor.changeSequence(sequence, { ownedBy: { tableId: before.id, columnId: id } });
+  for (const sequence of yield* sequencesOf(editor, [column])) {
+    yield* changeSequence(editor, sequence, { ownedBy: { tableId: before.id, columnId: id } });
   }
   alteration.rewrite ??= new Map();
   alteration.rewrite.set(id, convert);

@@ -21,6 +21,7 @@ import { addOwnedSequence } from './column-defaults.ts';
 import { invalidIdentityType } from '../create-table.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { changeOptions } from '../../sequence/sequence-change.ts';
+import { sequencesOf } from '../../sequence/stored-sequences.ts';
 
 type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 
@@ -121,7 +122,7 @@ function* identitySequence(
   editor: SchemaEditor,
   column: ColumnDescriptor,
 ): Steps<SequenceDescriptor | undefined> {
-  const [first] = yield* editor.sequencesOf([column]);
+  const [first] = yield* sequencesOf(editor, [column]);
   return first;
 }
 

@@ -3,13 +3,13 @@ import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../../../catalog/descriptors.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
-import { qualifiedDefault } from '../../../ddl/relation-literals.ts';
+import { qualifiedDefault } from '../../../ddl/names/relation-literals.ts';
 import type { SequenceOption } from '../../../parser/ast/ast-schema.ts';
 import type { Expr } from '../../../parser/ast/ast.ts';
 import { fullName } from '../../../parser/names/relation-names.ts';
 import { quoteLiteral } from '../../../parser/print/print.ts';
 import { withModifier } from '../../../types/sql-type.ts';
-import { typesNamedIn } from '../../../ddl/named-types.ts';
+import { typesNamedIn } from '../../../ddl/names/named-types.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { createOwnedSequence } from '../../sequence/sequence-change.ts';
 

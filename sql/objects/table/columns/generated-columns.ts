@@ -8,9 +8,9 @@ import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { evaluating } from '../../../exec/evaluation-wait.ts';
 import type { AlterTableAction, ColumnDefinition } from '../../../parser/ast/ast-schema.ts';
 import type { ColumnRef, Expr } from '../../../parser/ast/ast.ts';
-import { typesNamedTransitively } from '../../../ddl/named-types.ts';
+import { typesNamedTransitively } from '../../../ddl/names/named-types.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
-import { withConfigurations } from '../../../ddl/search-lookup.ts';
+import { withConfigurations } from '../../../ddl/names/search-lookup.ts';
 
 /**
  * Validates and binds a column's generation expression. Call it once the table has all its columns, because the

@@ -82,6 +82,7 @@ function* changeColumn(
 }
 
 export const COLUMN_KIND: ObjectKind<Part<Column>> = {
+  dropPass: 'columns',
   *find(source, address) {
     const holder = yield* source.descriptor(address.id);
     const part = columnsOfHolder(holder).find(({ id }) => id === address.part);

@@ -28,7 +28,7 @@ import { displayName } from '../../../types/type-registry.ts';
 import { checkGeneratedForeignKey } from '../columns/generated-columns.ts';
 import { changeTable, tableWithId } from '../partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
-import { writtenName } from '../../../ddl/schema-names.ts';
+import { writtenName } from '../../../ddl/names/schema-names.ts';
 import { checkOnCommitReference } from '../../../ddl/temporary-objects.ts';
 
 const KEY_COLUMNS_MAX = 32;

@@ -63,6 +63,7 @@ function changeChecks(
 
 export const CONSTRAINT_KIND: ObjectKind<Part<Constraint>> = {
   ...partOperations(CLASS.constraint, constraintsIn),
+  dropPass: 'constraints',
   describe: (editor, { holder, part }) =>
     `constraint ${part.name}${holder.kind === 'type' ? '' : ` on ${describeDescriptor(editor, holder)}`}`,
 

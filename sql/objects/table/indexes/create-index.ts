@@ -4,7 +4,7 @@ import type { CreateIndex, CreateSchema } from '../../../parser/ast/ast-schema.t
 import { noteBuild } from './index-build.ts';
 import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
 import { requireFreeSchemaName } from '../../schema/rename-schema.ts';
-import { newOwner } from '../../../ddl/role-names.ts';
+import { newOwner } from '../../../ddl/names/role-names.ts';
 import { ownedBy, withObject } from '../../role/owners.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { TableBuilder } from '../../../catalog/tables/table-builder.ts';

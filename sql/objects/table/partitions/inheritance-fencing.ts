@@ -5,7 +5,7 @@
 import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { FENCED_BY, fencedBy } from '../../../catalog/tables/fenced-by.ts';
-import { requireTokenUnlessEmpty } from '../../../ddl/fenced-tables.ts';
+import { requireTokenUnlessEmpty } from '../fenced-tables.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';

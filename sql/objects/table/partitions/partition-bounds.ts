@@ -24,7 +24,7 @@ import { displayName } from '../../../types/type-registry.ts';
 import { tableWithId } from './inheritance-links.ts';
 import { indexColumnsOf } from '../indexes/index-columns.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
-import { typesNamedIn } from '../../../ddl/named-types.ts';
+import { typesNamedIn } from '../../../ddl/names/named-types.ts';
 import { SYSTEM_COLUMNS } from '../../../catalog/catalog-names.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
 

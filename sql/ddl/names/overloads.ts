@@ -1,9 +1,9 @@
 /** Looks up the overloads of a routine name in the current transaction. */
-import type { Steps } from '../../base/steps.ts';
-import { keyName } from '../catalog/namespaces.ts';
-import type { OverloadsDescriptor, RoutineDescriptor } from '../catalog/routines/routines.ts';
-import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
-import type { SchemaEditor } from './schema-editor.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { keyName } from '../../catalog/namespaces.ts';
+import type { OverloadsDescriptor, RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
 
 export function* findOverloads(
   { ports: { catalog } }: SchemaEditor,

@@ -41,9 +41,9 @@ import { printExpression, printQuery } from '../parser/print/print.ts';
 import { bindPolicyCondition } from '../plan/constant-planner.ts';
 import { bindBody } from '../plan/standard-body.ts';
 import { typeOid } from '../types/sql-type.ts';
-import { bindInTxn } from './names-in-txn.ts';
-import { kindOfDescriptor } from './object-kind.ts';
-import type { SchemaEditor } from './schema-editor.ts';
+import { bindInTxn } from '../ddl/names/names-in-txn.ts';
+import { kindOfDescriptor } from '../ddl/object-kind.ts';
+import type { SchemaEditor } from '../ddl/schema-editor.ts';
 
 interface StoredSql {
   readonly sql: string;

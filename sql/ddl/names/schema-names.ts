@@ -2,38 +2,38 @@
  * Name resolution for DDL statements: finds the object that a name refers to, and checks which names are free. All
  * lookups read the catalog through the statement's transaction.
  */
-import type { Steps } from '../../base/steps.ts';
-import { wait } from '../../base/steps.ts';
-import type { FindType } from '../catalog/catalog-names.ts';
-import type { NameParts } from '../catalog/tables/constraint-names.ts';
-import { candidateName } from '../catalog/tables/constraint-names.ts';
-import type { Address } from '../catalog/dependencies.ts';
-import { addressAt, addressOf } from '../catalog/dependencies.ts';
-import type { NameEntry } from '../catalog/store/descriptor-codec.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { FindType } from '../../catalog/catalog-names.ts';
+import type { NameParts } from '../../catalog/tables/constraint-names.ts';
+import { candidateName } from '../../catalog/tables/constraint-names.ts';
+import type { Address } from '../../catalog/dependencies.ts';
+import { addressAt, addressOf } from '../../catalog/dependencies.ts';
+import type { NameEntry } from '../../catalog/store/descriptor-codec.ts';
 import type {
   CollationDescriptor,
   Descriptor,
   RelationDescriptor,
   TableDescriptor,
   TypeDescriptor,
-} from '../catalog/descriptors.ts';
-import { asRelation, namedIndexes } from '../catalog/descriptors.ts';
-import type { Namespace } from '../catalog/namespaces.ts';
-import { keyName } from '../catalog/namespaces.ts';
-import { permissionDenied } from '../catalog/roles/denials.ts';
-import { typeOfDescriptor } from '../catalog/types/row-types.ts';
-import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import { materializedOf } from '../catalog/tables/table-kinds.ts';
-import { rejectTemporarySchemaMove } from '../catalog/temporary/temporary-checks.ts';
-import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
-import { isBuiltInType, NO_TYPES, writtenType } from '../catalog/types/type-names.ts';
-import { SqlError, undefinedTable } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { QualifiedName, TypeName } from '../parser/ast/ast.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/type-registry.ts';
-import { namedPart, userTypeName } from '../types/user-types.ts';
-import { SchemaPrivileges } from './schema-privileges.ts';
+} from '../../catalog/descriptors.ts';
+import { asRelation, namedIndexes } from '../../catalog/descriptors.ts';
+import type { Namespace } from '../../catalog/namespaces.ts';
+import { keyName } from '../../catalog/namespaces.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
+import { systemRelationInPath } from '../../catalog/system/system-table.ts';
+import { materializedOf } from '../../catalog/tables/table-kinds.ts';
+import { rejectTemporarySchemaMove } from '../../catalog/temporary/temporary-checks.ts';
+import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
+import { isBuiltInType, NO_TYPES, writtenType } from '../../catalog/types/type-names.ts';
+import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { QualifiedName, TypeName } from '../../parser/ast/ast.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
+import { namedPart, userTypeName } from '../../types/user-types.ts';
+import { SchemaPrivileges } from '../schema-privileges.ts';
 
 export interface Found {
   readonly kind: NameEntry['kind'] | 'materialized view';

@@ -1,6 +1,6 @@
 /** Resolves the relations that defaults and checks name in strings (see named-relations.ts). */
-import type { Steps } from '../../base/steps.ts';
-import type { Descriptor, NamedRelation } from '../catalog/descriptors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Descriptor, NamedRelation } from '../../catalog/descriptors.ts';
 import {
   mayNameRelations,
   placesOf,
@@ -8,15 +8,15 @@ import {
   relationTextsOf,
   sequenceArgument,
   sequenceLiteralsIn,
-} from '../catalog/named-relations.ts';
-import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
-import { undefinedTable } from '../errors/sql-error.ts';
-import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
-import { fullName, plainName, relationOfText } from '../parser/names/relation-names.ts';
-import { parseExpression } from '../parser/parse.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { REGCLASS } from '../types/sql-type.ts';
-import type { SchemaEditor } from './schema-editor.ts';
+} from '../../catalog/named-relations.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { undefinedTable } from '../../errors/sql-error.ts';
+import type { Expr, StringLiteral } from '../../parser/ast/ast.ts';
+import { fullName, plainName, relationOfText } from '../../parser/names/relation-names.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { REGCLASS } from '../../types/sql-type.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
 import type { Found } from './schema-names.ts';
 
 /**
@@ -79,11 +79,11 @@ function withoutCasts(node: unknown, literals: ReadonlySet<unknown>): unknown {
  * Returns the descriptor with its `namedRelations`. A string keeps the relation that it had in the version `before`.
  * The others are looked up, without checking USAGE on their schemas, because the user did not write them just now.
  */
-export function* withNamedRelations(
+export function* withNamedRelations<D extends Descriptor>(
   catalog: NameLookup,
-  holder: Descriptor,
+  holder: D,
   before: Descriptor | undefined,
-): Steps<Descriptor> {
+): Steps<D> {
   if (!mayNameRelations(holder)) return holder;
   const known =
     before !== undefined && mayNameRelations(before) ? before.namedRelations : undefined;

@@ -2,26 +2,29 @@
  * Resolves names in definitions that the catalog will store, such as a view's query or a policy's conditions. The
  * lookups are reads of the transaction, so it cannot commit if a name comes to mean something else in the meantime.
  */
-import type { Steps } from '../../base/steps.ts';
-import type { CatalogNames, FindCollation, FindType } from '../catalog/catalog-names.ts';
-import { CatalogMiss, EXTENSIONS_KEY } from '../catalog/catalog-names.ts';
-import type { Descriptor, RelationDescriptor } from '../catalog/descriptors.ts';
-import { asRelation, collationOfDescriptor } from '../catalog/descriptors.ts';
-import { keyName, parseKeyName } from '../catalog/namespaces.ts';
-import { databaseNamed } from '../catalog/roles/databases.ts';
-import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
-import { typeOfDescriptor } from '../catalog/types/row-types.ts';
-import type { FindConfiguration } from '../catalog/types/search-objects.ts';
-import { asConfiguration } from '../catalog/types/search-objects.ts';
-import { systemRelationAfterPath, systemRelationInPath } from '../catalog/system/system-table.ts';
-import type { ExtensionEntry } from '../catalog/store/txn-catalog.ts';
-import type { SqlType } from '../types/sql-type.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { CatalogNames, FindCollation, FindType } from '../../catalog/catalog-names.ts';
+import { CatalogMiss, EXTENSIONS_KEY } from '../../catalog/catalog-names.ts';
+import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts';
+import { asRelation, collationOfDescriptor } from '../../catalog/descriptors.ts';
+import { keyName, parseKeyName } from '../../catalog/namespaces.ts';
+import { databaseNamed } from '../../catalog/roles/databases.ts';
+import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
+import type { FindConfiguration } from '../../catalog/types/search-objects.ts';
+import { asConfiguration } from '../../catalog/types/search-objects.ts';
+import {
+  systemRelationAfterPath,
+  systemRelationInPath,
+} from '../../catalog/system/system-table.ts';
+import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 import { requireTypeUsage } from './type-usage.ts';
 import { routinesNamed } from './overloads.ts';
-import type { SchemaEditor } from './schema-editor.ts';
-import { retryBinding } from '../catalog/binding-retry.ts';
-import { wait } from '../../base/steps.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
+import { retryBinding } from '../../catalog/binding-retry.ts';
+import { wait } from '../../../base/steps.ts';
 
 /**
  * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms

@@ -1,14 +1,14 @@
 /** Resolves the role names in statements. */
-import { must } from '../../base/assert.ts';
-import type { Steps } from '../../base/steps.ts';
-import { SqlError } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { RoleSpec } from '../parser/ast/ast-roles.ts';
-import type { SchemaEditor } from './schema-editor.ts';
-import { PUBLIC } from '../catalog/roles/acl.ts';
-import { roleNamed, roleWithOid } from '../catalog/roles/role-privileges.ts';
-import type { Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
+import { PUBLIC } from '../../catalog/roles/acl.ts';
+import { roleNamed, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import type { Role, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 
 export function noRole(name: string): SqlError {
   return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `role "${name}" does not exist`);

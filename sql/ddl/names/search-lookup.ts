@@ -1,21 +1,24 @@
 /** Looks up text search configurations and dictionaries by name, within the transaction of a schema change. */
-import { must } from '../../base/assert.ts';
-import type { Steps } from '../../base/steps.ts';
-import { configurationNamedBy, configurationText } from '../binder/calls/search-calls.ts';
-import type { ConfigurationDescriptor, SearchDescriptor } from '../catalog/types/search-objects.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { configurationNamedBy, configurationText } from '../../binder/calls/search-calls.ts';
+import type {
+  ConfigurationDescriptor,
+  SearchDescriptor,
+} from '../../catalog/types/search-objects.ts';
 import {
   asConfiguration,
   dictionaryOfDescriptor,
   isSearchObject,
-} from '../catalog/types/search-objects.ts';
-import { SqlError } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Configuration, Dictionary } from '../functions/search/configurations.ts';
-import { CONFIGURATIONS, DICTIONARIES } from '../functions/search/configurations.ts';
-import type { SearchObjectType } from '../parser/ast/ast-search.ts';
-import type { Expr } from '../parser/ast/ast.ts';
-import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../types/search/shipped.ts';
-import type { SchemaEditor } from './schema-editor.ts';
+} from '../../catalog/types/search-objects.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Configuration, Dictionary } from '../../functions/search/configurations.ts';
+import { CONFIGURATIONS, DICTIONARIES } from '../../functions/search/configurations.ts';
+import type { SearchObjectType } from '../../parser/ast/ast-search.ts';
+import type { Expr } from '../../parser/ast/ast.ts';
+import { SHIPPED_CONFIGURATIONS, SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
 
 interface Name {
   readonly schema: string | undefined;

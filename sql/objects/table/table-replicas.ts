@@ -2,15 +2,15 @@
  * The replication factor of a table, set by `WITH (replicas = 5)`. It is stored in the descriptor like other storage
  * parameters. The cluster layer does not read descriptors, so it is also stored in a single row that covers all tables.
  */
-import type { Steps } from '../../base/steps.ts';
-import { wait } from '../../base/steps.ts';
-import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../base/kv/table-copies.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
-import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
-import { requirePermanentTable } from '../catalog/temporary/temporary-checks.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SchemaEditor } from './schema-editor.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../../base/kv/table-copies.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 function replicaCountOf(table: TableDescriptor | undefined): number | undefined {
   const text = table?.parameters?.['replicas'];

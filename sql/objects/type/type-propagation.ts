@@ -6,24 +6,24 @@
  * stop any transaction that still uses the old definition. No row is rewritten, because stored values refer to enum
  * labels by rank and to fields by id.
  */
-import { must } from '../../base/assert.ts';
-import type { Steps } from '../../base/steps.ts';
-import { QueryNotes } from '../binder/queries/query-notes.ts';
-import type { CatalogNames } from '../catalog/catalog-names.ts';
-import type { Address } from '../catalog/dependencies.ts';
-import type { Descriptor, Ownable, TableDescriptor } from '../catalog/descriptors.ts';
-import { isOwnable, typeOf } from '../catalog/descriptors.ts';
-import { parseKeyName } from '../catalog/namespaces.ts';
-import { TableBuilder } from '../catalog/tables/table-builder.ts';
-import { kindOf } from '../catalog/tables/table-kinds.ts';
-import { typeOfDescriptor } from '../catalog/types/row-types.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import { defaultAfter, typesAfter } from '../plan/domain-expressions.ts';
-import { withLabelsRenamed } from '../plan/renamed-types.ts';
-import type { Embedded, RecordField, SqlType } from '../types/sql-type.ts';
-import { recordOf, typeOid } from '../types/sql-type.ts';
-import { displayName } from '../types/type-registry.ts';
+import { must } from '../../../base/assert.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { QueryNotes } from '../../binder/queries/query-notes.ts';
+import type { CatalogNames } from '../../catalog/catalog-names.ts';
+import type { Address } from '../../catalog/dependencies.ts';
+import type { Descriptor, Ownable, TableDescriptor } from '../../catalog/descriptors.ts';
+import { isOwnable, typeOf } from '../../catalog/descriptors.ts';
+import { parseKeyName } from '../../catalog/namespaces.ts';
+import { TableBuilder } from '../../catalog/tables/table-builder.ts';
+import { kindOf } from '../../catalog/tables/table-kinds.ts';
+import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { defaultAfter, typesAfter } from '../../plan/domain-expressions.ts';
+import { withLabelsRenamed } from '../../plan/renamed-types.ts';
+import type { Embedded, RecordField, SqlType } from '../../types/sql-type.ts';
+import { recordOf, typeOid } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 import {
   embedsType,
   hasCollatedFields,
@@ -32,12 +32,12 @@ import {
   mapFields,
   partsOf,
   userTypeName,
-} from '../types/user-types.ts';
-import { descriptorsEmbedding, descriptorsReferring } from './dependency-graph.ts';
-import { bindInTxn } from './names-in-txn.ts';
-import type { SchemaEditor } from './schema-editor.ts';
-import type { StoredText } from './stored-sql.ts';
-import { mapStoredSql, replaceStoredSql, tryBind, withoutInheritance } from './stored-sql.ts';
+} from '../../types/user-types.ts';
+import { descriptorsEmbedding, descriptorsReferring } from '../../ddl/dependency-graph.ts';
+import { bindInTxn } from '../../ddl/names/names-in-txn.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import type { StoredText } from '../stored-sql.ts';
+import { mapStoredSql, replaceStoredSql, tryBind, withoutInheritance } from '../stored-sql.ts';
 
 /**
  * Limits on the nesting depth of a type and on the total number of types within it. A type is stored in full in every

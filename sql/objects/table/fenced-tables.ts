@@ -1,15 +1,15 @@
 /** Where `fenced_by` may be set, and the fencing token that DDL needs if it changes the rows of such a table. */
-import type { Steps } from '../../base/steps.ts';
-import { wait } from '../../base/steps.ts';
-import type { ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { FENCED_BY, fencedBy } from '../catalog/tables/fenced-by.ts';
-import { kindOf, materializedOf } from '../catalog/tables/table-kinds.ts';
-import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
-import { COORD } from '../coord/coord-schema.ts';
-import { SqlError } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import { missingToken } from '../exec/tables/lock-guard.ts';
-import type { SchemaEditor } from './schema-editor.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { ForeignKeyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { FENCED_BY, fencedBy } from '../../catalog/tables/fenced-by.ts';
+import { kindOf, materializedOf } from '../../catalog/tables/table-kinds.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { COORD } from '../../coord/coord-schema.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { missingToken } from '../../exec/tables/lock-guard.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 /** Validates a table whose descriptor is being written. `before` is undefined for a new table. */
 export function* checkFencedTable(

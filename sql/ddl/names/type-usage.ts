@@ -2,15 +2,15 @@
  * Checks the USAGE privilege on types. It is needed to create an object that depends on a type, but not to use values
  * of the type.
  */
-import type { Steps } from '../../base/steps.ts';
-import { userTypeName, namedPart } from '../types/user-types.ts';
-import { notSupported } from '../errors/sql-error.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { displayName } from '../types/type-registry.ts';
-import { typeOid } from '../types/sql-type.ts';
-import type { SchemaEditor } from './schema-editor.ts';
-import { permissionDenied } from '../catalog/roles/denials.ts';
-import { ownedObject } from '../catalog/roles/role-privileges.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { userTypeName, namedPart } from '../../types/user-types.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { ownedObject } from '../../catalog/roles/role-privileges.ts';
 
 const HINT =
   'Row types of views and system catalogs cannot be stored. Create a composite type instead.';

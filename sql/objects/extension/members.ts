@@ -5,15 +5,16 @@
  * Every new version of a descriptor is compared with the old one, so no statement needs a check of its own. Only the
  * fields listed here may differ. The dependency graph prevents a member from being dropped.
  */
-import type { Steps } from '../../base/steps.ts';
-import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
-import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
-import { fencedBy } from '../catalog/tables/fenced-by.ts';
-import { isLeaseTable } from '../catalog/tables/lease-table.ts';
-import { COORD } from '../coord/coord-schema.ts';
-import type { SqlError } from '../errors/sql-error.ts';
-import { notSupported } from '../errors/sql-error.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { fencedBy } from '../../catalog/tables/fenced-by.ts';
+import { isLeaseTable } from '../../catalog/tables/lease-table.ts';
+import { COORD } from '../../coord/coord-schema.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 type Member = TableDescriptor | RoutineDescriptor;
 
@@ -45,14 +46,21 @@ export function isScriptMember(
   return mayBelong && object.extensionOid !== undefined;
 }
 
-/** Marks a table or routine that the script of an extension writes. Returns other descriptors unchanged. */
-export function asMember<T extends Descriptor>(object: T, extensionOid: number): T {
-  if (object.kind !== 'table' && object.kind !== 'routine') return object;
-  return { ...object, extensionOid, initialAcl: object.acl };
+/**
+ * Returns the version of a table or routine to write. While the script of an extension runs, it is marked as a member.
+ * At other times, a change to a member fails with 0A000 if it goes beyond what users may change.
+ */
+export function withMembership<T extends Member>(
+  { ports: { extensionOid } }: SchemaEditor,
+  before: T | undefined,
+  after: T,
+): T {
+  if (extensionOid !== undefined) return { ...after, extensionOid, initialAcl: after.acl };
+  checkMemberChange(before, after);
+  return after;
 }
 
-/** Fails with 0A000 if `before` is a member of an extension, and `after` changes more than users may. */
-export function checkMemberChange(before: Descriptor | undefined, after: Descriptor): void {
+function checkMemberChange(before: Member | undefined, after: Member): void {
   if (!isScriptMember(before)) return;
   const name = `${before.schema}.${before.name}`;
   if (!isScriptMember(after) || definitionOf(before) !== definitionOf(after))

@@ -2,27 +2,27 @@
  * Collects the user-defined types and functions that an expression uses, so that the catalog can store them with the
  * expression.
  */
-import type { Steps } from '../../base/steps.ts';
-import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
-import { typeOid } from '../types/sql-type.ts';
-import type { Embedded, RecordField, SqlType } from '../types/sql-type.ts';
-import type { SchemaEditor } from './schema-editor.ts';
-import { isSystemFunctionName } from '../binder/calls/routine-calls.ts';
-import { typeOf } from '../catalog/descriptors.ts';
-import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
-import { QueryNotes } from '../binder/queries/query-notes.ts';
-import { Scope } from '../binder/scope.ts';
-import { embeddedCopyOf, routinesCalled } from '../catalog/routines/called-routines.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
-import { contextIn } from '../compile/row-expressions.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Expr, FunctionCall, TypeName } from '../../parser/ast/ast.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import type { Embedded, RecordField, SqlType } from '../../types/sql-type.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
+import { isSystemFunctionName } from '../../binder/calls/routine-calls.ts';
+import { typeOf } from '../../catalog/descriptors.ts';
+import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
+import { QueryNotes } from '../../binder/queries/query-notes.ts';
+import { Scope } from '../../binder/scope.ts';
+import { embeddedCopyOf, routinesCalled } from '../../catalog/routines/called-routines.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { contextIn } from '../../compile/row-expressions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { routinesNamed } from './overloads.ts';
-import { isTypeName } from '../binder/type-schemas.ts';
-import { isCall, nodesOf } from '../routines/body-nodes.ts';
-import { isBuiltInType } from '../catalog/types/type-names.ts';
-import { resolvedBodyOf } from '../catalog/routines/routines.ts';
-import { typeOfDescriptor } from '../catalog/types/row-types.ts';
+import { isTypeName } from '../../binder/type-schemas.ts';
+import { isCall, nodesOf } from '../../routines/body-nodes.ts';
+import { isBuiltInType } from '../../catalog/types/type-names.ts';
+import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
+import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
 import { requireTypeUsage } from './type-usage.ts';
 
 type Column = Pick<RecordField, 'name' | 'type'>;

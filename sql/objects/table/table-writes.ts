@@ -1,0 +1,84 @@
+/** What happens before and after each version of a table's descriptor is written. */
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type {
+  ColumnDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
+import { withOids } from '../../catalog/tables/part-oids.ts';
+import { isScriptMember, withMembership } from '../extension/members.ts';
+import { checkFencedTable } from './fenced-tables.ts';
+import type { PreparedWrite } from '../../ddl/object-kind.ts';
+import { keepsLabels } from '../../types/user-types.ts';
+import { sameType } from '../../types/sql-type.ts';
+import { updateReplicaCount } from './table-replicas.ts';
+import { propagateTypeChange } from '../type/type-propagation.ts';
+import { mayChangeRefusals } from '../../catalog/tables/replica-identity.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { noteRepublished } from '../publication/write-refusals.ts';
+
+export function* beforeTableWrite(
+  editor: SchemaEditor,
+  before: TableDescriptor | undefined,
+  given: TableDescriptor,
+): Steps<PreparedWrite<TableDescriptor>> {
+  const { catalog, txn, lock } = editor.ports;
+  const numbered = yield* withOids(given, () => editor.newObjectId(given.schema));
+  const table = withMembership(editor, before, numbered);
+  if (before === undefined) return { descriptor: table };
+  if (editor.ports.isChanging(table.id) && !isSameShape(before, table))
+    editor.requireNotInUse(table, 'alter');
+  // Any role may reference `coord.leases`, and its open transaction must not block leases and locks. So such changes
+  // wait only for each other, and lock the table at their commit (member-commit.ts).
+  const skipsLock = isScriptMember(before) && isSameShape(before, table);
+  if (skipsLock) yield* wait(txn.lock([catalog.keys.descriptor(table.id)], undefined, lock));
+  return { descriptor: table, keepsReads: onlyAdds(before, table), skipsLock };
+}
+
+export function* afterTableWrite(
+  editor: SchemaEditor,
+  before: TableDescriptor | undefined,
+  after: TableDescriptor,
+): Steps<void> {
+  const { unsettled } = editor.ports;
+  yield* checkFencedTable(editor, before, after);
+  yield* updateReplicaCount(editor, before, after);
+  if (after.family !== undefined && !unsettled.has(after.id)) unsettled.set(after.id, before);
+  if (mayChangeRefusals(before, after)) noteRepublished(editor, after.id, before);
+  yield* propagateTypeChange(editor, before, after);
+}
+
+/**
+ * Returns true if both versions have the same columns, indexes and constraints, so that rows written under one are
+ * valid under the other.
+ */
+function isSameShape(before: TableDescriptor, after: TableDescriptor): boolean {
+  const shapeOf = ({ columns, primary, indexes, checks, foreignKeys }: TableDescriptor): string =>
+    [columns, [primary, ...indexes]].map((all) => all.map(({ id }) => id)).join(';') +
+    [...checks, ...foreignKeys].map(({ name }) => name).join();
+  return shapeOf(before) === shapeOf(after);
+}
+
+/**
+ * Returns true if the change only adds to the table. Anything read under the old descriptor then still exists, is
+ * decoded the same way and is subject to the same row security.
+ */
+function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
+  const isColumnKept = (column: ColumnDescriptor, ordinal: number): boolean => {
+    const now = after.columns[ordinal];
+    if (now?.id !== column.id || now.name !== column.name) return false;
+    return sameType(now.type, column.type) && keepsLabels(column.type, now.type);
+  };
+  const isIndexKept = ({ id }: IndexDescriptor): boolean =>
+    after.indexes.some((index) => index.id === id);
+  return (
+    before.schema === after.schema &&
+    before.name === after.name &&
+    before.primary.id === after.primary.id &&
+    before.rowSecurity === after.rowSecurity &&
+    before.family?.children === after.family?.children &&
+    before.columns.every(isColumnKept) &&
+    before.indexes.every(isIndexKept)
+  );
+}
