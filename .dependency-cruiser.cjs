@@ -32,6 +32,7 @@ const SQL_LAYERS = [
   'pg-catalog',
   'replication',
   'objects',
+  'migrations',
   'statistics',
   'restore',
   'session',

@@ -12,7 +12,7 @@ export interface LiveSize {
 export interface SpanMeasure {
   /**
    * `pending` means that a leader ran out of time, and that asking again makes progress. `unavailable` means that a
-   * range has no leader, or that its leader did not answer or runs an older release.
+   * range has no leader, or that its leader did not answer.
    */
   readonly size: LiveSize | 'pending' | 'unavailable';
   /** The ranges whose leaders have answered. */

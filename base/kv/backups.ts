@@ -17,7 +17,7 @@ export const CLOCK_AHEAD_MAX_MS = 3_600_000;
 export type BackupErrorCode =
   /** The location is malformed, or outside of what the node's configuration allows. */
   | 'bad_location'
-  /** The node or the cluster is not set up for the request, for example because a member runs an older release. */
+  /** The node or the cluster is not set up for the request. */
   | 'not_configured'
   /** The location holds no backup. */
   | 'no_backup'

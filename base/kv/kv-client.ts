@@ -276,7 +276,7 @@ export interface KvTxn {
   ): MaybePromise<readonly (Uint8Array | undefined)[]>;
   /**
    * Reads several keys like `getMany`, with their commit timestamps. Any write to such a key is a conflict, even if it
-   * leaves the value unchanged. It requires the cluster version `SINCE.coordination`.
+   * leaves the value unchanged.
    */
   getVersions(
     keys: readonly Key[],

@@ -46,7 +46,7 @@ export class KvError extends QuorateError<KvErrorCode> {
 /** A serialization conflict: another transaction changed data that this one read. */
 export class ReadConflict extends KvError {
   override readonly name = 'ReadConflict';
-  /** A key inside the invalidated read. Undefined if the leader did not report one, as older releases do not. */
+  /** A key inside the invalidated read. Undefined if the leader did not report one. */
   readonly key: Key | undefined;
   /** The value that was passed to `SessionTxn.beginStatement` for the statement that made the read, if it is known. */
   readonly statement: object | undefined;

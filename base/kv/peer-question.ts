@@ -5,8 +5,8 @@ import type { MaybePromise } from '../maybe-promise.ts';
 export interface PeerQuestion<Request extends object, Reply> {
   /** The name on the wire. It travels in the same object as the fields of the request, which must be plain data. */
   readonly kind: string;
-  /** The first release that answers the question. Older nodes are not asked. */
-  readonly since: number;
+  /** Set if the oldest peer lacks the question: the first release that answers it. Older nodes are not asked. */
+  readonly since?: number;
   /** Set if the usual short timeout is not enough. */
   readonly timeoutMs?: number;
   /** For the manual. */

@@ -6,7 +6,6 @@ import { must } from '../assert.ts';
 import { asBuffer } from '../bytes.ts';
 import { prefixSpan, type Key, type Span } from '../span.ts';
 import { maxTimestamp, minTimestamp, type Timestamp } from '../timestamp.ts';
-import { SINCE } from '../version.ts';
 import { ROW_END, SYSTEM_SPAN } from './keyspace.ts';
 import type { KvClient, KvRow, KvTxn, SessionTxn } from './kv-client.ts';
 import { KvError } from './kv-errors.ts';
@@ -125,9 +124,9 @@ export async function releaseIn(txn: KvTxn, owner: string): Promise<void> {
 }
 
 export class ProtectionRows implements Protections {
-  readonly #kv: Pick<KvClient, 'begin' | 'clusterVersion'>;
+  readonly #kv: Pick<KvClient, 'begin'>;
 
-  constructor(kv: Pick<KvClient, 'begin' | 'clusterVersion'>) {
+  constructor(kv: Pick<KvClient, 'begin'>) {
     this.#kv = kv;
   }
 
@@ -136,12 +135,6 @@ export class ProtectionRows implements Protections {
    * guaranteed only from the commit: a node that has not seen the row yet has not collected beyond that (FEED-6).
    */
   async protect(owner: string, signal: AbortSignal, span?: Span): Promise<Timestamp> {
-    if (this.#kv.clusterVersion() < SINCE.feeds) {
-      throw new KvError(
-        'unavailable',
-        `history cannot be protected until every node runs version ${SINCE.feeds} or newer`,
-      );
-    }
     const { ts } = await this.#update(owner, signal, (row, snapshot) =>
       isLive(row) && row.span?.start === span?.start && row.span?.end === span?.end
         ? row

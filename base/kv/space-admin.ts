@@ -12,7 +12,7 @@ export interface DroppedSpan extends Span {
 export interface PurgeProgress {
   /** For each span, whether all nodes that answered have removed it. */
   readonly isRemoved: readonly boolean[];
-  /** The members that did not answer, because they are down or run an older version. */
+  /** The members that did not answer. */
   readonly silent: readonly NodeId[];
 }
 

@@ -168,7 +168,7 @@ function haveMembershipVersion(
   answers: ReadonlyMap<NodeId, SurveyResponse>,
   version: number,
 ): boolean {
-  return [...answers.values()].every(({ rosterVersion = version }) => rosterVersion === version);
+  return [...answers.values()].every(({ rosterVersion }) => rosterVersion === version);
 }
 
 /**

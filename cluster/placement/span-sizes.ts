@@ -21,7 +21,7 @@ export interface SizePorts {
   readonly env: Env;
   readonly transport: Transport;
   readonly store: Store;
-  readonly kv: Pick<KvClient, 'clusterVersion' | 'listRanges' | 'nodes'>;
+  readonly kv: Pick<KvClient, 'listRanges' | 'nodes'>;
   readonly signal: AbortSignal;
 }
 
@@ -49,10 +49,10 @@ export class SpanSizes {
     spans: readonly Span[],
     signal: AbortSignal,
   ): Promise<readonly (LiveSize | undefined)[]> {
-    const { env, kv } = this.#ports;
+    const { env } = this.#ports;
     const startMs = env.clock.monotonicMs();
     const sizes = new Map<Span, LiveSize | undefined>();
-    let retries = kv.clusterVersion() >= MESSAGES.placementMeasure.since ? RETRIES_MAX : 0;
+    let retries = RETRIES_MAX;
     let waitedMs = 0;
     for (let rest = spans; rest.length > 0; rest = rest.filter((span) => !sizes.has(span))) {
       signal.throwIfAborted();

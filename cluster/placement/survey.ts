@@ -45,8 +45,8 @@ export interface LedChanges {
 export interface SurveyResponse extends LedChanges {
   readonly roomBytes: number;
   readonly peersUp: readonly NodeId[];
-  /** Version of the node's membership record. Older releases do not send it. */
-  readonly rosterVersion?: number;
+  /** Version of the node's membership record. */
+  readonly rosterVersion: number;
 }
 
 export interface SurveyedRange extends RangeReport {

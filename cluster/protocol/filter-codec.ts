@@ -1,6 +1,5 @@
 /**
- * Encodes the filters of a request's reads (TXN-20). They follow the fields that older releases know, so an older
- * leader ignores them and validates the whole spans.
+ * Encodes the filters of a request's reads (TXN-20). They come last, and are omitted if no read has one.
  *
  * Each read has a filter number, or 0 for no filter. A filter's bytes follow the first use of its number.
  */

@@ -21,14 +21,7 @@ import type {
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
 } from './bodies/heartbeats.ts';
-import type {
-  CensusBody,
-  Confirmation,
-  Probe,
-  Relayed,
-  SentReport,
-  Verdict,
-} from './bodies/locks.ts';
+import type { CensusBody, Confirmation, Relayed, SentReport } from './bodies/locks.ts';
 import type { MarkAnswer, MarkRequest, MemberAnnouncement } from './bodies/members.ts';
 import type {
   ChangeRequest,
@@ -61,7 +54,6 @@ const SCAN_STEP_TIMEOUT_MS = 2000;
 export const MESSAGES = {
   range: call<RangeRequest, RangeReply>({
     name: 'range',
-    since: 1,
     timeoutMs: 8000,
     request: { write: writeRequest, read: readRequest },
     reply: { write: writeReply, read: readReply },
@@ -70,28 +62,24 @@ export const MESSAGES = {
   }),
   scanStep: call<ScanStep, StepAnswer | null>({
     name: 'scan.step',
-    since: 3,
     timeoutMs: SCAN_STEP_TIMEOUT_MS,
     route: 'gateway to leader',
     purpose: 'Run a plan fragment over some rows. The leader may decline.',
   }),
   feedPull: call<FeedPull, FeedAnswer>({
     name: 'feed.pull',
-    since: 4,
     timeoutMs: 8000,
     route: 'gateway to leaders',
     purpose: 'Fetch the next changes of a feed, and optionally close a timestamp.',
   }),
   clockRound: cast<RoundRequest>({
     name: 'clock.round',
-    since: 1,
     request: ROUND_CODEC,
     route: 'node to acceptors',
     purpose: 'Read or write the quorum clock.',
   }),
   clockAnswer: cast<RoundAnswer>({
     name: 'clock.answer',
-    since: 1,
     request: ROUND_CODEC,
     route: 'acceptor to node',
     purpose: 'Answer a round of the quorum clock.',
@@ -101,59 +89,50 @@ export const MESSAGES = {
 
   quietBeat: cast<CoalescedHeartbeat>({
     name: 'quiet.beat',
-    since: 3,
     route: 'leader to follower',
     purpose: 'Send one heartbeat for all quiescent ranges.',
   }),
   quietAnswer: cast<CoalescedHeartbeatReply>({
     name: 'quiet.answer',
-    since: 3,
     route: 'follower to leader',
     purpose: 'Answer a coalesced heartbeat.',
   }),
   rangesClosed: cast<Announcement>({
     name: 'ranges.closed',
-    since: 3,
     route: 'node to all',
     purpose: 'Announce closed timestamps.',
   }),
   rangesMissed: cast<true>({
     name: 'ranges.missed',
-    since: 3,
     route: 'follower to leader',
     purpose: 'Ask for a full announcement of closed timestamps.',
   }),
   snapshotBegin: call<SnapshotBegin, SnapshotAnswer>({
     name: 'snapshot.begin',
-    since: 1,
     timeoutMs: 5000,
     route: 'leader to replica',
     purpose: "Begin a Raft snapshot with the range's state.",
   }),
   snapshotStaged: call<SnapshotStaged, SnapshotAnswer>({
     name: 'snapshot.staged',
-    since: 1,
     timeoutMs: 5000,
     route: 'leader to replica',
     purpose: 'Send a staged part of a large transaction.',
   }),
   snapshotChunk: call<SnapshotChunk, SnapshotAnswer>({
     name: 'snapshot.chunk',
-    since: 1,
     timeoutMs: 5000,
     route: 'leader to replica',
     purpose: 'Send a chunk of row versions.',
   }),
   snapshotEnd: call<SnapshotAddress, SnapshotAnswer>({
     name: 'snapshot.end',
-    since: 1,
     timeoutMs: 5000,
     route: 'leader to replica',
     purpose: 'Install the Raft snapshot.',
   }),
   snapshotRequest: cast<SnapshotRequest>({
     name: 'snapshot.request',
-    since: 1,
     route: 'replica to leader',
     purpose: 'Ask for a Raft snapshot.',
   }),
@@ -162,57 +141,38 @@ export const MESSAGES = {
 
   deadlockWaits: cast<SentReport>({
     name: 'deadlock.waits',
-    since: 4,
     route: 'between gateways',
     purpose: 'Report lock waits.',
   }),
   deadlockConfirm: cast<Confirmation>({
     name: 'deadlock.confirm',
-    since: 4,
     route: 'between gateways',
     purpose: 'Check the next edge of a cycle.',
   }),
-  deadlockProbe: cast<Probe>({
-    name: 'deadlock.probe',
-    since: 1,
-    route: 'between gateways',
-    purpose: 'Forward a deadlock probe of version 3 or older.',
-  }),
-  deadlockVictim: cast<Verdict>({
-    name: 'deadlock.victim',
-    since: 1,
-    route: 'between gateways',
-    purpose: 'Abort the victim that a probe has found.',
-  }),
   deadlockRelay: cast<Relayed>({
     name: 'deadlock.relay',
-    since: 1,
     route: 'between gateways',
     purpose: 'Forward a deadlock message through a third node.',
   }),
   lockCensus: cast<CensusBody>({
     name: 'lock.census',
-    since: 1,
     route: 'leader to gateway',
     purpose: 'Check that lock holders are still running.',
   }),
   holdBeat: call<null, number>({
     name: 'hold.beat',
-    since: 2,
     timeoutMs: 1000,
     route: 'node to acceptors',
     purpose: 'Keep advisory locks alive, and learn how often the node was presumed dead.',
   }),
   holdThere: call<TxnId, boolean>({
     name: 'hold.there',
-    since: 2,
     timeoutMs: 1000,
     route: 'between gateways',
     purpose: 'Ask whether an advisory lock is still held.',
   }),
   holdSilent: call<NodeId, boolean>({
     name: 'hold.silent',
-    since: 2,
     timeoutMs: 1000,
     route: 'node to acceptors',
     purpose: 'Ask whether a node with advisory locks has gone silent.',
@@ -222,27 +182,23 @@ export const MESSAGES = {
 
   wake: cast<null>({
     name: 'wake',
-    since: 2,
     route: 'gateway to all',
     purpose: 'Announce new notifications for `LISTEN`.',
   }),
   schemaChanged: call<{ readonly tables: readonly TableFence[] }, true>({
     name: 'schema.changed',
-    since: 1,
     timeoutMs: 1000,
     route: 'gateway to all',
     purpose: 'Invalidate cached descriptors.',
   }),
   sqlQuestion: call<{ readonly kind: string }, unknown>({
     name: 'sessions.ask',
-    since: 2,
     timeoutMs: 500,
     route: 'between gateways',
     purpose: 'Carry a question of the SQL layer.',
   }),
   oldestSnapshot: cast<Timestamp>({
     name: 'snapshots.oldest',
-    since: 1,
     route: 'node to all',
     purpose: 'Report the oldest snapshot in use.',
   }),
@@ -251,41 +207,35 @@ export const MESSAGES = {
 
   memberState: cast<MemberAnnouncement>({
     name: 'member.state',
-    since: 2,
     route: 'node to all',
     purpose: 'Exchange voting status and known incarnations.',
   }),
   memberMark: call<MarkRequest, MarkAnswer>({
     name: 'member.mark',
-    since: 2,
     timeoutMs: 2000,
     route: 'node to leader',
     purpose: 'Confirm that a rebuilt replica has caught up.',
   }),
   memberAbsence: call<RangeId, RangeDescriptor | undefined>({
     name: 'member.absence',
-    since: 3,
     timeoutMs: 2000,
     route: 'node to leader',
     purpose: 'Confirm that a rebuilt node has no replica of a range.',
   }),
   membershipRecord: call<MembershipRecord, boolean>({
     name: 'roster.tell',
-    since: 3,
     timeoutMs: 2000,
     route: 'node to all',
     purpose: 'Distribute the membership record, and learn whether the receiver is a voting member.',
   }),
   peerEcho: call<null, number>({
     name: 'peer.echo',
-    since: 3,
     timeoutMs: 2000,
     route: 'node to all',
     purpose: 'Measure the round-trip time and the clock offset.',
   }),
   peerDistances: cast<DistanceReport>({
     name: 'peer.distances',
-    since: 3,
     route: 'node to all',
     purpose: 'Share round-trip times.',
   }),
@@ -294,63 +244,54 @@ export const MESSAGES = {
 
   rangesLocate: call<readonly Key[], (LocatedReplica | undefined)[]>({
     name: 'ranges.locate',
-    since: 3,
     timeoutMs: 500,
     route: 'node to all',
     purpose: 'Find the ranges at given keys.',
   }),
   rangesWithin: call<Span, readonly RangeDescriptor[]>({
     name: 'ranges.within',
-    since: 3,
     timeoutMs: 500,
     route: 'node to all',
     purpose: 'Find the ranges within a span.',
   }),
   rangeChange: call<ChangeRequest, string | undefined>({
     name: 'range.change',
-    since: 3,
     timeoutMs: 1_800_000,
     route: 'node to leader',
     purpose: 'Move a replica, merge ranges or cancel a merge. The last two have shorter timeouts.',
   }),
   placementSurvey: call<SurveyRequest, SurveyResponse>({
     name: 'placement.survey',
-    since: 3,
     timeoutMs: 2000,
     route: 'controller to all',
     purpose: 'Collect the state of the ranges that a node leads.',
   }),
   placementCount: call<RangeId, number | undefined>({
     name: 'placement.count',
-    since: 3,
     timeoutMs: 2000,
     route: 'controller to leader',
     purpose: 'Count the bytes of a range before a merge.',
   }),
   placementLead: call<LeaderTransfer, boolean>({
     name: 'placement.lead',
-    since: 3,
     timeoutMs: 2000,
     route: 'controller to leader',
     purpose: 'Transfer leadership.',
   }),
   placementExplain: call<ReportRequest, readonly ReplicaReport[]>({
     name: 'placement.explain',
-    since: 3,
     timeoutMs: 2000,
     route: 'node to all',
     purpose: 'Report placement activity and problems.',
   }),
   placementSize: call<Span, number>({
     name: 'placement.size',
-    since: 3,
     timeoutMs: 2000,
     route: 'node to leader',
     purpose: 'Estimate the size of a span.',
   }),
   placementMeasure: call<MeasureRequest, readonly MeasuredPart[]>({
     name: 'placement.measure',
-    since: 4,
     timeoutMs: 3000,
     route: 'node to leader',
     purpose: 'Count or estimate the live rows of spans, and their size.',
@@ -360,27 +301,23 @@ export const MESSAGES = {
 
   diskRoom: cast<SpaceReport>({
     name: 'disk.room',
-    since: 4,
     route: 'node to all',
     purpose: 'Report free disk space when it is low.',
   }),
   spacePurge: call<readonly DroppedSpan[], readonly boolean[]>({
     name: 'space.purge',
-    since: 4,
     timeoutMs: 2000,
     route: 'node to all',
     purpose: 'Remove the rows of dropped indexes.',
   }),
   spaceRaise: call<null, boolean>({
     name: 'space.raise',
-    since: 4,
     timeoutMs: 2000,
     route: 'node to all',
     purpose: 'Raise the GC thresholds before `VACUUM`.',
   }),
   spaceVacuum: call<readonly Span[] | null, true>({
     name: 'space.vacuum',
-    since: 4,
     timeoutMs: 600_000,
     route: 'node to all',
     purpose: 'Run `VACUUM`. After the timeout, the node continues in the background.',

@@ -20,8 +20,6 @@ import {
   writePosition,
   writeValue,
 } from './codec-parts.ts';
-import type { RangeDescriptor } from './range-descriptor.ts';
-import { firstReplicas } from './range-descriptor.ts';
 import type { LockedReply, PackedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
 
 const OTHER_CODEC = msgpack<RangeReply>();
@@ -85,7 +83,7 @@ export function readReply(reader: ByteReader): RangeReply {
   const tag = reader.u8();
   switch (tag) {
     case OTHER:
-      return withConfigVersions(OTHER_CODEC.read(reader));
+      return OTHER_CODEC.read(reader);
     case VALUES: {
       const closedBehind = readPosition(reader);
       const values = readList(reader, readValue);
@@ -122,24 +120,6 @@ export function readReply(reader: ByteReader): RangeReply {
       };
     default:
       throw new ByteDecodeError(`unknown reply tag ${tag}`);
-  }
-}
-
-/** Fills in the descriptor fields that the previous release does not send. Its descriptors list only the voters. */
-function withConfigVersions(reply: RangeReply): RangeReply {
-  const whole = (each: RangeDescriptor): RangeDescriptor => ({ ...firstReplicas([]), ...each });
-  switch (reply.kind) {
-    case 'moved':
-    case 'refused':
-      return { ...reply, descriptors: reply.descriptors.map(whole) };
-    case 'described':
-      return {
-        ...reply,
-        descriptor: whole(reply.descriptor),
-        neighbours: reply.neighbours.map(whole),
-      };
-    default:
-      return reply;
   }
 }
 
@@ -192,7 +172,7 @@ function readLocked(reader: ByteReader): LockedReply {
   };
 }
 
-/** This optional field comes last, so that older releases ignore it. */
+/** This optional field comes last. */
 function writeChangedKey(out: ByteWriter, { changedKey }: Pick<LockedReply, 'changedKey'>): void {
   if (changedKey !== undefined) out.key(changedKey);
 }

@@ -61,7 +61,7 @@ const REVALIDATE = 7;
 const RESOLVE = 8;
 const GET_VERSIONED = 9;
 
-/** Scan modes. Releases that do not know `FORWARD_PACKED` treat it as `FORWARD`. */
+/** Scan modes. */
 const FORWARD = 0;
 const REVERSE = 1;
 const FORWARD_PACKED = 2;
@@ -80,7 +80,7 @@ const SENT_NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 const READ_NAMES = new Map(Array.from(SENT_NAMES, ([here, sent]) => [sent, here]));
 
-/** `recordReads` travels as a request to unlock nothing, which older releases accept. */
+/** `recordReads` travels as a request to unlock nothing, which version 4 accepts. */
 const AS_UNLOCK = { kind: 'unlock', keys: [], weakened: [], fences: [] };
 
 function renamed(body: unknown, names: ReadonlyMap<string, string>): unknown {
@@ -109,7 +109,7 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       return;
     case 'prepare':
       out.u8(PREPARE);
-      // An older release would ignore `commitAt`. No range has generation 0, so it refuses the request instead.
+      // Version 4 may ignore `commitAt`. No range has generation 0, so it refuses the request instead.
       writeRoute(out, request.commitAt === undefined ? request : { ...request, generation: 0 });
       writePrepare(out, request);
       return;
@@ -263,7 +263,7 @@ function readScan(
   };
 }
 
-/** These fields come last, so that older releases ignore them. */
+/** These optional fields come last. */
 function writeOpenedBy(out: ByteWriter, { openedBy, reservation }: GetRequest | ScanRequest): void {
   if (openedBy === undefined) return;
   out.varint(openedBy);
@@ -305,7 +305,7 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
   writeFences(out, request.fences);
   writeNumbers(out, request.fenceLocks);
   writeKeys(out, request.alsoRead);
-  // These fields come last, so that older releases ignore them.
+  // These optional fields come last.
   const isFiltered = hasFilters(request.revalidate);
   const flags = (request.inSpans === true ? IN_SPANS : 0) | (request.isAhead === true ? AHEAD : 0);
   if (flags !== 0 || isFiltered) out.u8(flags);
@@ -348,7 +348,7 @@ const FIRST_SEND = 2;
 const HAS_GRANT = 4;
 const HAS_PARTICIPANTS = 8;
 const HAS_DEFERRED = 16;
-/** Additional lock grants follow at the end of the request. Older releases read and check only the first grant. */
+/** Additional lock grants follow at the end of the request. */
 const HAS_MORE_GRANTS = 32;
 /** The filters of the reads follow the additional grants. */
 const HAS_FILTERS = 64;

@@ -22,7 +22,7 @@ interface Routed {
 
 /**
  * Asks the leader to reserve what a read covers before it reads (TXN-22). The request must have `openedBy`, because
- * older releases cannot skip that field. They ignore the reservation, and may read at a newer timestamp too.
+ * the reservation is encoded after that field.
  */
 export interface Reservation {
   readonly txnId: TxnId;
@@ -30,14 +30,14 @@ export interface Reservation {
   readonly mode: ReservationMode | 'active';
   readonly timeoutMs: number;
   readonly isWholeTable: boolean;
-  /** Grants the reservation at once. Older releases ignore this, and wait for a bounded time. */
+  /** Grants the reservation at once. Version 4 may ignore this, and wait for a bounded time. */
   readonly isNoWait: boolean;
   /**
    * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
    */
   readonly hasSnapshot: boolean;
   /**
-   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`, which older releases
+   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`, which version 4 may
    * ignore, neither are rows that the leader cannot test.
    */
   readonly filter:
@@ -56,16 +56,14 @@ export interface GetRequest extends Routed {
   readonly fences: readonly TableFence[];
   /**
    * The gateway's node id, set if the transaction has no snapshot yet. `ts` is then the gateway's clock reading, and
-   * the leader may choose the snapshot and return it in `openedAt`. A reply without `openedAt` was read at `ts`. Older
-   * releases ignore this field.
+   * the leader may choose the snapshot and return it in `openedAt`. A reply without `openedAt` was read at `ts`.
    */
   readonly openedBy?: NodeId | undefined;
   readonly reservation?: Reservation | undefined;
   /** See `KvClient.latestGets`. It is not encoded, so a leader on another node serves an ordinary latest read. */
   readonly isNonTransactional?: boolean | undefined;
   /**
-   * Asks for values that include their commit timestamps (versioned-values.ts). It is sent only from cluster version
-   * `SINCE.coordination`.
+   * Asks for values that include their commit timestamps (versioned-values.ts).
    */
   readonly isVersioned?: boolean | undefined;
 }
@@ -85,8 +83,7 @@ export interface ScanRequest extends Routed {
   readonly openedBy?: NodeId | undefined;
   readonly reservation?: Reservation | undefined;
   /**
-   * Allows a forward scan to return packed rows, in which case `limitRows` is ignored. Older releases return ordinary
-   * rows.
+   * Allows a forward scan to return packed rows, in which case `limitRows` is ignored.
    */
   readonly isPacked?: boolean | undefined;
   /** Lets a local replica omit the rows of pages whose columns are decoded. It is not sent to other nodes. */
@@ -126,11 +123,11 @@ export interface LockRequest extends Routed {
   readonly fenceLocks: readonly number[];
   /** Keys that are read without being locked. Their values are returned after the locked keys. */
   readonly alsoRead: readonly Key[];
-  /** Requests span locks, because the transaction has very many row locks. Older releases still take row locks. */
+  /** Requests span locks, because the transaction has very many row locks. */
   readonly inSpans?: boolean | undefined;
   /**
    * True for a look-ahead request (lock-ahead.ts), whose `wait` is `nowait`. It still waits for reservations, but not
-   * for schema changes. It is sent only from cluster version `SINCE.lockAhead`.
+   * for schema changes.
    */
   readonly isAhead?: boolean | undefined;
 }
@@ -228,11 +225,11 @@ export interface PrepareRequest extends Routed {
    * always set it, and leaders do not read it.
    */
   readonly isFirstSend: boolean;
-  /** Asks for `RefusedReply.backdateTo` if a read is no longer valid (TXN-24). Older releases ignore this field. */
+  /** Asks for `RefusedReply.backdateTo` if a read is no longer valid (TXN-24). Version 4 may ignore this field. */
   readonly mayBackdate?: boolean | undefined;
   /**
-   * The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. Older
-   * releases refuse such a request as `moved`.
+   * The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. Version 4
+   * may refuse such a request as `moved`.
    */
   readonly commitAt?: Timestamp | undefined;
 }
@@ -314,7 +311,7 @@ export interface ReleaseRequest extends Routed {
 
 /**
  * Asks the leader to record reads, because the transaction may have to be backdated (TXN-24). `spans` are what it has
- * scanned in this range at `readTs`. The request has no effect in older releases.
+ * scanned in this range at `readTs`. The request may have no effect in version 4.
  */
 export interface RecordReadsRequest extends Routed {
   readonly kind: 'recordReads';
@@ -349,7 +346,7 @@ export interface CheckGrantRequest extends Routed {
 export interface BlockersRequest extends Routed {
   readonly kind: 'blockers';
   readonly txnId: TxnId;
-  /** Asks for the blockers of many transactions at once. Older releases ignore this field. */
+  /** Asks for the blockers of many transactions at once. */
   readonly all?: readonly TxnId[];
   /**
    * Ends the transaction's wait for reservations that lead to this other transaction, because the two are in a cycle.
@@ -469,7 +466,7 @@ export interface PackedReply extends Pick<
 export interface LockedValue {
   readonly value: Uint8Array | undefined;
   readonly isGranted: boolean;
-  /** Set if SKIP LOCKED passed over a free row that is newer than the snapshot. Older releases do not send it. */
+  /** Set if SKIP LOCKED passed over a free row that is newer than the snapshot. Version 4 may omit it. */
   readonly isChanged?: boolean;
 }
 export interface LockedReply {
@@ -484,7 +481,7 @@ export interface LockedReply {
   readonly isGather: boolean;
   /** True if the request waited in a lock queue or for a pending write. */
   readonly hasWaited: boolean;
-  /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
+  /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
 }
 export interface LockRefusedReply {
@@ -494,7 +491,7 @@ export interface LockRefusedReply {
 export interface RevalidatedReply {
   readonly kind: 'revalidated';
   readonly isUnchanged: boolean;
-  /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
+  /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
 }
 export interface PreparedReply {
@@ -527,14 +524,13 @@ export interface RefusedReply {
   readonly kind: 'refused';
   readonly reason: 'conflict' | 'lockLost' | 'moved' | 'unknown' | 'stagedLost' | 'elsewhere';
   readonly descriptors: readonly RangeDescriptor[];
-  /** A key inside a read that is no longer valid, if the leader found one. Older releases do not send this field. */
+  /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
   /**
-   * True if an older prepare record has read a key that the commit writes (TXN-14). A later attempt may succeed. Older
-   * releases do not send this field.
+   * True if an older prepare record has read a key that the commit writes (TXN-14). A later attempt may succeed.
    */
   readonly isBlocked?: boolean;
-  /** The highest timestamp at which the range would accept the commit (TXN-24). Older releases do not send it. */
+  /** The highest timestamp at which the range would accept the commit (TXN-24). Version 4 may omit it. */
   readonly backdateTo?: Timestamp;
 }
 /**
@@ -558,14 +554,12 @@ export interface VoteReply {
 }
 export interface BlockersReply {
   readonly kind: 'blockers';
-  /** True if the transaction has a waiting lock request in this range. */
-  readonly isWaiting: boolean;
   readonly blockers: readonly TxnId[];
   /** The answer to `all`. */
   readonly all?: {
     readonly waits: readonly LockWaits[];
-    /** The waits for reservations. They are separate, so that older releases do not take them for a deadlock. */
-    readonly reservationWaits?: readonly LockWaits[];
+    /** The waits for reservations. A cycle that includes one is no deadlock. */
+    readonly reservationWaits: readonly LockWaits[];
     /** The transactions that have no waiting request here. */
     readonly unknown: readonly TxnId[];
   };
@@ -585,9 +579,9 @@ export interface DescribeReply {
   readonly leader: NodeId | undefined;
   readonly sizeBytes: number;
   /**
-   * Whether requests are waiting behind a large commit, or were a moment ago. Older releases do not send this field.
+   * Whether requests are waiting behind a large commit, or were a moment ago.
    */
-  readonly isApplying?: boolean;
+  readonly isApplying: boolean;
 }
 
 export type RangeReply =

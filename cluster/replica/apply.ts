@@ -117,8 +117,8 @@ function mayWrite(command: Command, key: Key): boolean {
 }
 
 /**
- * Aborts an attempt whose staged parts were already dropped. A leader of an older release can propose such a commit,
- * while an earlier in-flight entry moves the outcome horizon past the parts.
+ * Aborts an attempt whose staged parts were already dropped. The log of an older release can hold such a commit,
+ * proposed while an earlier in-flight entry moved the outcome horizon past the parts.
  */
 function abortIfPartsAreGone(
   state: RangeState,

@@ -258,7 +258,7 @@ export class RangeState {
       encodeSpans(out, staged.spans);
     }
     this.outcomes.encodePlain(out);
-    // The remaining fields are omitted when empty. They come last, so that older releases can ignore them.
+    // The remaining fields are omitted when empty.
     if (hasMergeMarks(this.merges) || this.origin !== undefined) writeMergeMarks(out, this.merges);
     if (this.origin !== undefined) {
       out.varint(this.origin.index);

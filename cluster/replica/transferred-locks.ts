@@ -2,9 +2,8 @@
  * Row locks that one leader passes to the next, in the log entry of a leadership transfer or a split (TXN-6). Held
  * locks keep the epoch names under which they were granted, and waiters keep their positions in the lock queues.
  *
- * The first part of the encoding lists the holders, each with one epoch name. Older releases read only that part.
- * Transactions with span locks appear only in the last part, because a release that does not know span locks must not
- * confirm their grants.
+ * The first part of the encoding lists the holders, each with one epoch name. Transactions with span locks appear only
+ * in the last part.
  */
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError } from '../../base/bytes.ts';

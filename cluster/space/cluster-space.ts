@@ -1,6 +1,5 @@
 /**
  * Assembles the components that reclaim a node's disk space, and the calls through which SQL reaches them on all nodes.
- * Nodes of older versions do not answer these calls, so drop records are kept until those nodes are upgraded.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';

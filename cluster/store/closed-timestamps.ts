@@ -35,11 +35,6 @@ export interface ClosedTimestampsPorts {
 }
 
 const ANNOUNCE_MS = 500;
-/**
- * While any range is awake, a full announcement is sent once per this many rounds. Nodes of an older release never
- * request one, and their presence keeps ranges awake.
- */
-const FULL_ANNOUNCEMENT_ROUNDS = 20;
 
 export class ClosedTimestamps {
   readonly #ports: ClosedTimestampsPorts;
@@ -137,8 +132,7 @@ export class ClosedTimestamps {
     this.#published = undefined;
     if (published === undefined) return;
     const { closed, open } = this.#changes(published);
-    const isDue = this.#number % FULL_ANNOUNCEMENT_ROUNDS === 0 && this.#toExamine.size > 0;
-    const isWhole = this.#isWholeWanted || isDue;
+    const isWhole = this.#isWholeWanted;
     this.#isWholeWanted = false;
     const announcement: Announcement = {
       number: this.#number++,

@@ -5,8 +5,8 @@ import { msgpack } from './body-codec.ts';
 interface Declaration {
   /** The name on the wire. */
   readonly name: string;
-  /** The first release that handles the message. The transport does not send it to an older node. */
-  readonly since: number;
+  /** Set if the oldest peer lacks the message: the first release that handles it. It is not sent to an older node. */
+  readonly since?: number | undefined;
   /** The sender and the receiver, for the manual. */
   readonly route: string;
   /** For the manual. */

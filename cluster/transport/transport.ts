@@ -33,7 +33,6 @@ import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
 import type { PeerCall, PeerMessage } from './peer-message.ts';
 import { must } from '../../base/assert.ts';
-import { OLDEST_PEER_VERSION } from '../../base/version.ts';
 
 export type TransportErrorCode =
   | 'peer_down'
@@ -334,7 +333,7 @@ export class Transport {
   }
 
   #isKnownAt(peer: NodeId, { since }: PeerMessage<unknown, unknown>): boolean {
-    return since <= OLDEST_PEER_VERSION || since <= this.#ports.versionOf(peer);
+    return since === undefined || since <= this.#ports.versionOf(peer);
   }
 
   #giveUp(id: number, error: TransportError): void {

@@ -6,7 +6,6 @@
  */
 import { must } from '../../base/assert.ts';
 import type { KvTxn } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Key } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';
@@ -18,18 +17,16 @@ import {
   isSameAddress,
   otherEnd,
 } from '../catalog/dependencies.ts';
-import { encodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
-import { isOwnable } from '../catalog/descriptors.ts';
 import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
-import { isTemporary, isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { rowsIn } from '../catalog/store/txn-catalog.ts';
+import { internalError } from '../errors/sql-error.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import type { CatalogObject, ObjectKinds } from './object-kind.ts';
-import { kindOfDescriptor, referencesOf } from './object-kind.ts';
-import { idsUsedBy, withoutUserList } from './older-releases.ts';
-import { withNamedRelations } from './names/relation-literals.ts';
+import { referencesOf } from './object-kind.ts';
+import { idsUsedBy } from './uses-keys.ts';
 
 /** Returns the keys and values that a descriptor contributes to the graph, except for edges with `skipped` ids. */
 export function graphRowsOf(
@@ -118,9 +115,8 @@ function* foreignEdges(
   { ports: { kinds, catalog, txn }, openTables }: SchemaEditor,
   id: number,
 ): Steps<Map<number, readonly Dependency[]>> {
-  // An older node adds dependents without edges. Its change must conflict, even while this statement waits for a lock.
-  if (!isTemporaryId(id) && (yield* catalog.graphState()) === 'stale')
-    throw new KvError('snapshot_moved', 'an older node has changed the schema');
+  if (!isTemporaryId(id) && !(yield* catalog.hasGraph()))
+    throw internalError('the dependency graph of the database has not been built');
   const found = new Map<number, readonly Dependency[]>();
   const { keys } = catalog;
   for (const { key, value } of isTemporaryId(id) ? [] : yield* rowsIn(txn, keys.dependenciesOf(id)))
@@ -180,26 +176,4 @@ export function* directDependents(editor: SchemaEditor, address: Address): Steps
     if (dependent !== undefined) found.push(dependent);
   }
   return found.sort(({ address: a }, { address: b }) => (a.part || a.id) - (b.part || b.id));
-}
-
-/**
- * Rebuilds the graph from the descriptors if an older release has changed the schema since the graph was complete. Every
- * DDL statement starts with this. The rebuild is part of the statement's transaction, so it is atomic.
- */
-export function* rebuildGraphIfStale(editor: SchemaEditor): Steps<void> {
-  const { kinds, catalog, txn } = editor.ports;
-  if ((yield* catalog.withoutReadSet(catalog.graphState())) !== 'stale') return;
-  const objects = (yield* catalog.all()).filter(isOwnable).filter((each) => !isTemporary(each));
-  const rows = new Map<Key, string>();
-  for (const stored of objects) {
-    yield* editor.ports.yieldIfDue();
-    const linked = yield* withNamedRelations(catalog, withoutUserList(stored), undefined);
-    // Only DDL reads these fields, and never from a cache. The version stays, so that writers need not wait.
-    if (Buffer.compare(encodeDescriptor(linked), encodeDescriptor(stored)) !== 0)
-      yield* catalog.write(linked);
-    for (const [key, text] of graphRowsOf(kinds, catalog.keys, linked)) rows.set(key, text);
-  }
-  yield* writeGraphRows(txn, yield* storedGraphRows(catalog), rows);
-  yield* catalog.stampGraph();
-  for (const object of objects) yield* kindOfDescriptor(kinds, object).upgrade(editor, object);
 }

@@ -109,8 +109,6 @@ export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   afterWrite(editor: SchemaEditor, before: D | undefined, after: D): Steps<void>;
   /** Returns what is inconsistent in the object, apart from its names and edges. Each text continues its name. */
   check(descriptor: D, catalog: CheckedCatalog): Iterable<string>;
-  /** Resolves the names that an older release stored without ids. It runs when the dependency graph is rebuilt. */
-  upgrade(editor: SchemaEditor, descriptor: D): Steps<void>;
 }
 
 export type ObjectKinds = {

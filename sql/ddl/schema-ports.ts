@@ -64,7 +64,6 @@ export interface SchemaPorts {
   readonly republished: Map<number, Descriptor | undefined>;
   uniqueInt(): bigint;
   nodes(): readonly NodeInfo[];
-  clusterVersion(): number;
   /**
    * Schedules an index backfill to run after the transaction commits. If undefined, the backfill must run within the
    * transaction.

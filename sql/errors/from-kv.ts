@@ -124,9 +124,7 @@ function sqlErrorOf(error: KvError): SqlError {
         'the transaction holds too many row locks in one range',
         {
           ...cause,
-          detail:
-            'The leader of the range runs an older release, or another large transaction ' +
-            'holds locks between these rows.',
+          detail: 'Another large transaction holds locks between these rows.',
           hint: 'Lock fewer rows in one transaction, or retry the transaction later.',
         },
       );

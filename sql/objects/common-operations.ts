@@ -16,7 +16,6 @@ import type {
   OwnerForm,
 } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
-import { recordMissingUses } from './stored-sql.ts';
 import { internalError, SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { ownerAndPrivileges } from './role-references.ts';
@@ -61,7 +60,6 @@ export function descriptorOperations<K extends Ownable['kind']>(
     check: staleCopies,
     roleReferences: ownerAndPrivileges,
     removeRole: nothing,
-    upgrade: recordMissingUses,
   };
 }
 

@@ -21,7 +21,6 @@ import type {
   ViewDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
-import { parseKeyName } from '../catalog/namespaces.ts';
 import type {
   ResolvedBody,
   RoutineDescriptor,
@@ -249,24 +248,6 @@ export function* withGroupingKeys(editor: SchemaEditor, holder: Ownable): Steps<
     }),
   );
   return bound;
-}
-
-/** Records the fields of row types and the primary keys that SQL stored by an older release depends on. */
-export function* recordMissingUses(editor: SchemaEditor, before: Ownable): Steps<void> {
-  const isOfField = ({ name, columns }: ViewUse): boolean =>
-    columns.length > 0 && parseKeyName(name).namespace === 'type';
-  const { bound } = yield* bindInTxn(editor, (names) =>
-    mapStoredSql(before, (text) => {
-      const notes = new QueryNotes();
-      const fields =
-        !text.uses.some(isOfField) && tryBind(text, names, notes)
-          ? notes.uses().filter(isOfField)
-          : [];
-      return fields.length === 0 ? {} : { uses: [...text.uses, ...fields] };
-    }),
-  );
-  const after = yield* withGroupingKeys(editor, bound);
-  if (after !== before) yield* editor.write({ ...after, version: before.version + 1 });
 }
 
 /** Writes the result of `mapStoredSql` as the next version of the object, unless nothing has changed. */

@@ -30,7 +30,7 @@ export interface SharedChangeState {
 export type DistributionMode = 'never' | 'where it pays' | 'always';
 
 export interface Execution extends ExecPorts {
-  readonly kv: Pick<KvClient, 'clusterVersion' | 'latestGet' | 'latestScan' | 'uniqueInt'>;
+  readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'uniqueInt'>;
   /** Undefined if the statement is to be answered by a single latest read (see `Plan.isLatestRead`). */
   readonly txn: KvTxn | undefined;
   /** The source of the statement's table reads. If absent, reads see the transaction's current state. */

@@ -17,12 +17,11 @@ import type { CatalogPart } from '../catalog/store/catalog-keys.ts';
 import { DatabaseKeys, FIRST_KEYS, SUBSCRIPTIONS_SPAN } from '../catalog/store/catalog-keys.ts';
 import type { NameEntry } from '../catalog/store/descriptor-codec.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
-import { graphStateOf } from '../catalog/store/schema-version.ts';
+import { hasGraphStamp } from '../catalog/store/schema-version.ts';
 import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.ts';
 import { decodeComment, decodeExtension, decodeSchema } from '../catalog/store/txn-catalog.ts';
 import { SHARED_CLASSES } from '../catalog/system/oids.ts';
-import { withoutUserList } from '../ddl/older-releases.ts';
-import { withNamedRelations } from '../ddl/names/relation-literals.ts';
+import { withLinkedNames } from '../migrations/catalog-migration.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';
 
 export interface BackupSource {
@@ -152,7 +151,7 @@ function readersOf(source: BackupSource, database: BackupDatabase): Reader[] {
     reader('sequences', ({ key, value }) =>
       database.sequenceStates.set(keys.restOf(key), source.closedSequenceState(value)),
     ),
-    reader('version', ({ value }) => (database.isGraphStale = graphStateOf(value) === 'stale')),
+    reader('version', ({ value }) => (database.isGraphStale = !hasGraphStamp(value))),
   ];
 }
 
@@ -189,7 +188,7 @@ function* linkNames(source: BackupSource, database: BackupDatabase): Steps<void>
   };
   for (const [id, stored] of database.descriptors) {
     yield* source.yieldIfDue();
-    const linked = yield* withNamedRelations(names, withoutUserList(stored), undefined);
+    const linked = yield* withLinkedNames(names, stored);
     if (linked.kind !== 'roles') database.descriptors.set(id, linked);
   }
 }

@@ -10,18 +10,15 @@ import type {
   RolesDescriptor,
 } from '../catalog/roles/roles-descriptor.ts';
 import { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
-import type { GraphState } from '../catalog/store/schema-version.ts';
 import { encodeSchemaVersion } from '../catalog/store/schema-version.ts';
 import { CLASS } from '../catalog/system/oids.ts';
-import { COORD } from '../coord/coord-schema.ts';
-import { rebuildGraphIfStale } from '../ddl/dependency-graph.ts';
+import { migrateCatalog } from '../migrations/catalog-migration.ts';
 import { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';
 import { writeCopy, writeDatabaseExists } from '../objects/database/contents.ts';
 import { checkNewDatabase } from '../objects/database/database-changes.ts';
-import { requireCoordVersion } from '../objects/extension/coord-extension.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import type { Restore, RestorePlan, TableLoad } from './restore-plan.ts';
 import { EARLIER_TIME_HINT, noteUnfinishedIndexes } from './restore-plan.ts';
@@ -99,7 +96,6 @@ export function* planContents(
   roles: RoleMap,
 ): Steps<DatabaseContents> {
   const { ids, cluster } = restore;
-  if (source.extensions.some(({ name }) => name === COORD)) requireCoordVersion(editor);
   const parts = topLevelParts(rolesIn(cluster.roles, source.oid));
   const others = [...source.schemas, ...source.extensions, ...parts.defaults].map(({ oid }) => oid);
   const stored: LocalDescriptor[] = [];
@@ -127,7 +123,7 @@ export function* writeContents(
   const { txn } = editor.ports;
   const catalog = editor.catalog.ofDatabase(oid);
   yield* writeDatabaseExists(txn, oid, true);
-  yield* writeGraphState(editor, oid, 'final');
+  yield* writeSchemaVersion(editor, oid, { hasGraph: true });
   for (const schema of source.schemas) {
     if (schema.isDropped) yield* catalog.removeSchema(schema.name);
     else yield* catalog.writeSchema({ ...schema, oid: ids.of(schema.oid) });
@@ -148,7 +144,7 @@ export function* writeContents(
 
 /**
  * Completes what an older release stored, after the roles have been written. This cannot be left to the next schema
- * change, because nodes remember that the graph of an existing database was final.
+ * change, because nodes remember that an existing database had its graph.
  */
 export function* upgradeContents(
   editor: SchemaEditor,
@@ -159,12 +155,16 @@ export function* upgradeContents(
   const catalog = editor.catalog.ofDatabase(oid);
   // Names are resolved with the roles that a catalog has written itself, or else with the committed ones.
   yield* catalog.write(must(editor.catalog.uncommittedRoles));
-  yield* writeGraphState(editor, oid, 'stale');
+  yield* writeSchemaVersion(editor, oid, { hasGraph: false });
   const ports = { ...editor.ports, catalog, unsettled: new Map() };
-  yield* rebuildGraphIfStale(new SchemaEditor(ports));
+  yield* migrateCatalog(new SchemaEditor(ports));
 }
 
-function* writeGraphState({ ports }: SchemaEditor, oid: number, state: GraphState): Steps<void> {
-  const version = encodeSchemaVersion(ports.uniqueInt(), state);
+function* writeSchemaVersion(
+  { ports }: SchemaEditor,
+  oid: number,
+  { hasGraph }: { readonly hasGraph: boolean },
+): Steps<void> {
+  const version = encodeSchemaVersion(ports.uniqueInt(), hasGraph);
   yield* wait(ports.txn.put(new DatabaseKeys(oid).key('version'), version, undefined));
 }

@@ -22,7 +22,7 @@ export function* planSubscriptions(
   const stored = subscriptionsIn(cluster.roles, target.source.oid);
   const live = subscriptionsOf(target.live);
   if (stored.length === 0) return [];
-  checkSubscriptionCount(editor, live.length + stored.length);
+  checkSubscriptionCount(live.length + stored.length);
   yield* ids.reserve(stored.map(({ oid }) => oid));
   return stored.map((each) => {
     // Dropping the copy would otherwise drop the slot of the original.

@@ -21,7 +21,8 @@ import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { updateGraph } from '../ddl/dependency-graph.ts';
 import { checkFencedTable } from '../objects/table/fenced-tables.ts';
-import { kindOfDescriptor, referencesOf } from '../ddl/object-kind.ts';
+import { referencesOf } from '../ddl/object-kind.ts';
+import { migrateStoredSql } from '../migrations/catalog-migration.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { inheritReplicaCount } from '../objects/table/table-replicas.ts';
 import { extensionOfFunction } from '../functions/extension-functions.ts';
@@ -247,7 +248,7 @@ function* writeObjects(
   source: BackupDatabase,
   objects: Objects,
 ): Steps<void> {
-  const { txn, lock, catalog, kinds, unsettled, republished } = editor.ports;
+  const { txn, lock, catalog, unsettled, republished } = editor.ports;
   for (let object of objects.values()) {
     yield* editor.ports.yieldIfDue();
     if (object.kind === 'routine') {
@@ -274,7 +275,7 @@ function* writeObjects(
   }
   for (const id of source.isGraphStale ? objects.keys() : []) {
     const written = must(yield* editor.descriptor(id)) as Ownable;
-    yield* kindOfDescriptor(kinds, written).upgrade(editor, written);
+    yield* migrateStoredSql(editor, written);
   }
   // Restored children already have all that they inherit.
   for (const id of objects.keys()) unsettled.delete(id);

@@ -11,7 +11,6 @@ import type {
 } from './sequences/sequence-questions.ts';
 import type { ReserveQuestion } from './sequences/sequence-reserves.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
-import type { OlderStatementStats } from './stats/older-statement-stats.ts';
 import type {
   NodeStatementStats,
   StatementSelection,
@@ -30,85 +29,66 @@ function question<Request extends object, Reply>(
 export const QUESTIONS = {
   sessions: question<object, NodeView>({
     kind: 'sessions',
-    since: 2,
     purpose: "List the node's sessions and lock queues.",
   }),
   status: question<object, NodeStatusReport | undefined>({
     kind: 'status',
-    since: 4,
     timeoutMs: 3000,
     purpose: "Report the node's status, as `/status` does.",
   }),
   signal: question<SignalRequest, SignalResult>({
     kind: 'signal',
-    since: 2,
     purpose: 'Cancel or terminate a session.',
   }),
-  // Release 3 neither sends nor understands `selection`, and exchanges the older form.
-  statements: question<
-    { readonly selection?: StatementSelection },
-    NodeStatementStats | OlderStatementStats
-  >({
+  statements: question<{ readonly selection: StatementSelection }, NodeStatementStats>({
     kind: 'statements',
-    since: 3,
     timeoutMs: 1500,
     purpose: 'Report statement statistics.',
   }),
   resetStatements: question<{ readonly place: StatementStatsFilter }, true>({
     kind: 'reset statements',
-    since: 3,
     purpose: 'Reset statement statistics.',
   }),
   conflicts: question<object, readonly ConflictStatsEntry[]>({
     kind: 'conflicts',
-    since: 4,
     purpose: 'Report conflict statistics.',
   }),
   resetConflicts: question<object, true>({
     kind: 'reset conflicts',
-    since: 4,
     purpose: 'Reset conflict statistics.',
   }),
   scans: question<object, NodeScanCounts>({
     kind: 'scans',
-    since: 4,
     purpose: 'Report how often each table and index was scanned.',
   }),
   subscriptions: question<object, readonly RunnerReport[]>({
     kind: 'subscriptions',
-    since: 4,
     timeoutMs: 1500,
     purpose: 'Report the progress of the subscriptions that the node runs.',
   }),
   slots: question<object, readonly ActiveSlotReport[]>({
     kind: 'slots',
-    since: 4,
     timeoutMs: 3000,
     purpose: "Report the replication slots that the node's sessions hold.",
   }),
   readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
     kind: 'read sites',
-    since: 4,
     purpose: 'Share which reads should take reservations.',
   }),
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',
-    since: 4,
     purpose: 'Announce that first executions of statements have begun or ended.',
   }),
   reserve: question<ReserveQuestion, Uint8Array | undefined>({
     kind: 'reserve',
-    since: 3,
     purpose: "Report how much of a sequence's reserve is used, and optionally close it.",
   }),
   releaseReserves: question<object, unknown>({
     kind: 'release reserves',
-    since: 4,
     purpose: 'Release all sequence reserves, because a node is shutting down.',
   }),
   numbers: question<NumbersQuestion, NumbersAnswer>({
     kind: 'numbers',
-    since: 4,
     // Longer than the leader may wait for the sequence's row lock, for the previous batch and for this one. Giving up
     // earlier would leave a gap. A request to a dead or partitioned leader fails as soon as the transport notices.
     timeoutMs: 25_000,
@@ -116,7 +96,6 @@ export const QUESTIONS = {
   }),
   unusedNumbers: question<UnusedQuestion, boolean>({
     kind: 'unused numbers',
-    since: 4,
     purpose: 'Return unused sequence values.',
   }),
 };

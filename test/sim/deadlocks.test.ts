@@ -3,13 +3,10 @@
  * transactions.
  */
 import { describe, expect, it, vi } from 'vitest';
-import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { must } from '../../base/assert.ts';
-import type { NodeId, TxnId } from '../../base/ids.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
-import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 
 const lock = (id: number): string => `select 1 from t where id = ${id} for update`;
 
@@ -111,38 +108,5 @@ describe('deadlock detection', () => {
     await at.world.run(2000);
     await at.all(one, ['rollback']);
     expect(await at.world.settle(second)).toBe('SELECT 1 1');
-  });
-});
-
-describe('in a cluster with nodes of the previous release', () => {
-  it('a leader that reports one waiter per request is queried for each waiter', async () => {
-    const { at, clients } = await holders(6);
-    const { store } = must(at.cluster.at(at.leader).node);
-    const handle = store.handle.bind(store);
-    store.handle = (request: RangeRequest, cancellation): RangeReply | Promise<RangeReply> => {
-      if (request.kind !== 'blockers') return handle(request, cancellation);
-      const { kind, rangeId, generation, txnId } = request;
-      return handle({ kind, rangeId, generation, txnId }, cancellation);
-    };
-    expect(await ring(at, clients)).toEqual([5]);
-  });
-
-  it('a probe is forwarded until it has gone around the cycle', async () => {
-    const { at, clients } = await holders(3);
-    for (const { node } of at.cluster.machines) {
-      const { transport } = must(node);
-      const cast = transport.cast.bind(transport);
-      transport.cast = (to, method, body) => {
-        if (method.name !== 'deadlock.waits') cast(to, method, body);
-      };
-    }
-    const waits = clients.map((client, i) => lockAndEnd(client, (i + 1) % 3));
-    await at.world.run(1000);
-    const { store } = must(at.cluster.at(at.leader).node);
-    const waiting = store.lockQueues().flatMap((queue) => queue.waiting.map(({ id }) => id));
-    const probe = { path: [waiting.sort()[0] as TxnId] };
-    must(at.cluster.at(2).node).transport.cast(1 as NodeId, MESSAGES.deadlockProbe, probe);
-    const said = await at.world.settle(Promise.all(waits));
-    expect(said).toEqual(['SELECT 1 1', 'SELECT 1 1', '40P01']);
   });
 });

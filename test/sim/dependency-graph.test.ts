@@ -1,11 +1,7 @@
-/** Tests that the rebuild of the dependency graph is atomic, wherever a crash interrupts it, and is never skipped. */
-import { expect, it, vi } from 'vitest';
-import { ClusterKvClient } from '../../cluster/gateway/cluster-kv-client.ts';
-import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
-import { encodeSchemaVersion } from '../../sql/catalog/store/schema-version.ts';
+/** Tests that the rebuild of the dependency graph is atomic, wherever a crash interrupts it. */
+import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
-import { SINCE } from '../../base/version.ts';
-import { deleteAll, editCatalog, removeDependencyGraph } from '../support/older-catalog.ts';
+import { removeDependencyGraph } from '../support/older-catalog.ts';
 import { Setting } from './setting.ts';
 
 const CHECK = 'SELECT * FROM quorate_check_catalog()';
@@ -14,10 +10,6 @@ const STEP_MS = 1.5;
 it.each(['gateway', 'leader'])(
   'survives a crash of the %s at any point of the rebuild',
   async (victim) => {
-    // The nodes must expect schema changes by an older release.
-    vi.spyOn(ClusterKvClient.prototype, 'clusterVersion').mockReturnValue(
-      SINCE.dependencyGraph - 1,
-    );
     const setting = await Setting.start(21);
     const { world, cluster } = setting;
     const run = async (id: number, text: string): Promise<string> => {
@@ -34,11 +26,15 @@ it.each(['gateway', 'leader'])(
     let interruptions = 0;
     // Each round lets the statement run for longer, until it ends before the crash.
     for (let round = 1; interruptions === round - 1; round++) {
+      await world.settle(removeDependencyGraph(must(cluster.kv(1))));
+      // An upgrade stops all nodes, which also makes them forget that the database had a graph.
+      for (const { id } of cluster.machines) cluster.crash(id);
+      await world.settle(Promise.all(cluster.machines.map(({ id }) => cluster.boot(id))));
+      await world.run(5000);
       const {
         leader,
         others: [gateway, survivor],
       } = setting;
-      await world.settle(removeDependencyGraph(must(cluster.kv(gateway))));
       const client = await world.settle(setting.connect(gateway));
       const ended: string[] = [];
       void client.run(`CREATE TABLE made_${round} ()`).then(
@@ -59,24 +55,3 @@ it.each(['gateway', 'leader'])(
     expect(interruptions).toBeGreaterThan(3);
   },
 );
-
-it('finds a dependent that an older node creates while DROP waits for a writer', async () => {
-  vi.spyOn(ClusterKvClient.prototype, 'clusterVersion').mockReturnValue(SINCE.dependencyGraph - 1);
-  const setting = await Setting.start(21);
-  const { world, cluster } = setting;
-  const kv = must(cluster.kv(1));
-  const writer = await world.settle(setting.connect(1));
-  const dropper = await world.settle(setting.connect(2));
-  await world.settle(writer.run('CREATE TABLE t AS SELECT 1 AS a; CREATE VIEW v AS TABLE t'));
-  // An older node writes no edges, so only its schema version reveals the view.
-  await world.settle(editCatalog(kv, (txn) => deleteAll(txn, 'dependencies')));
-  await world.settle(writer.run('BEGIN; UPDATE t SET a = 2'));
-  const drop = dropper.run('DROP TABLE t');
-  await world.run(200);
-  const version = encodeSchemaVersion(1n, 'stale');
-  await world.settle(
-    editCatalog(kv, async (txn) => txn.put(FIRST_KEYS.key('version'), version, undefined)),
-  );
-  await world.settle(writer.run('COMMIT'));
-  expect(await world.settle(drop)).toBe('2BP01');
-});

@@ -1,5 +1,5 @@
 /** Tests that one request locks the rows of statements that a client pipelines in a transaction block. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { Client } from './setting.ts';
@@ -70,13 +70,6 @@ async function open() {
 }
 
 describe('pipelined single-row statements in a block', () => {
-  it('lock their rows one by one while a leader may run an older release', async () => {
-    const { setting, counted } = await open();
-    const { version } = setting.cluster.at(setting.others[0]).node!;
-    vi.spyOn(version, 'current', 'get').mockReturnValue(3);
-    expect(await counted(adds(2, 3, 4))).toEqual([['1', '1', '1'], 3]);
-  });
-
   it('lock their rows with one request, and see the writes of each other', async () => {
     const { setting, client, counted, tryLock } = await open();
     expect(await counted([...adds(2, 3, 2), ['read', 3], ...adds(4, 500)])).toEqual([

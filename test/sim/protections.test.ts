@@ -6,7 +6,6 @@ import type { NodeSettings } from '../../src/app/node/config.ts';
 import { metricsOf } from '../../src/app/node/metrics.ts';
 import type { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { must } from '../../base/assert.ts';
-import { nodeId } from '../../base/ids.ts';
 import { TABLES_SPAN, tableSpan } from '../../base/kv/keyspace.ts';
 import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -126,28 +125,6 @@ describe('a protection', () => {
     await sql('VACUUM');
     const feed = node().kv.feed({ spans: [unwritten], after, signal });
     await expect(world.settle(feed.next())).rejects.toMatchObject({ code: 'too_old' });
-  });
-
-  it('binds a leader that has not seen the cluster version rise, which still collects garbage', async () => {
-    const { at, world, cluster, node, sql, protect, thresholds } = await start();
-    const [id] = at.others.filter((other) => other !== 1);
-    cluster.crash(must(id));
-    await cluster.boot(must(id));
-    const { kv, store } = node(id);
-    kv.clusterVersion = () => 3;
-    await world.run(2000);
-    for (const { rangeId } of store.groups())
-      await world.settle(kv.transferLeader(rangeId, nodeId(must(id)), signal));
-    await expect(kv.protections.protect('a', signal)).rejects.toThrow(/version 4/);
-    const before = kv.now();
-    await sql('UPDATE t SET n = 1');
-    await world.run(8000);
-    expect(Math.min(...thresholds(id))).toBeGreaterThan(before);
-
-    const ts = await protect('a');
-    await sql('UPDATE t SET n = 2');
-    await world.run(8000);
-    expect(Math.max(...thresholds(id))).toBeLessThanOrEqual(ts);
   });
 
   it('is followed without waking a range or writing anything', async () => {

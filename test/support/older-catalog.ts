@@ -40,10 +40,6 @@ export function removeDependencyGraph(kv: KvClient): Promise<void> {
   return editCatalog(kv, async (txn) => {
     await deleteAll(txn, 'dependencies');
     await editDescriptors(txn, (field, value) => (fields.includes(field) ? undefined : value));
-    await txn.put(
-      FIRST_KEYS.key('version'),
-      encodeSchemaVersion(kv.uniqueInt(), 'stale'),
-      undefined,
-    );
+    await txn.put(FIRST_KEYS.key('version'), encodeSchemaVersion(kv.uniqueInt(), false), undefined);
   });
 }

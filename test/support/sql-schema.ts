@@ -85,7 +85,6 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     currentSetting: () => '',
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),
-    clusterVersion: () => kv.clusterVersion(),
     at: (_position, work) => work(),
     notice: (sqlState, message) => notices.push(`${sqlState} ${message}`),
     warn: (sqlState, message) => notices.push(`${sqlState} ${message}`),

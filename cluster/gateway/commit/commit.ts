@@ -220,7 +220,7 @@ async function decide(
     return commitBackdated(services, { ...input, commitAt }, refused?.changedKey);
   }
   if (input.commitAt !== undefined && moved) {
-    // The leader may run an older release, which refuses every backdated attempt in this way.
+    // The leader may run version 4, which refuses every backdated attempt in this way.
     input.onAborting(recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO));
     throw input.reads.conflictAt(undefined);
   }

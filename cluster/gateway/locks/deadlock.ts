@@ -28,7 +28,6 @@ import { GatewayCasts } from './gateway-casts.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { Waiter } from './lock-waiters.ts';
 import { LockWaiters } from './lock-waiters.ts';
-import { serveOldProbes } from './old-probes.ts';
 import type { Cycle } from './wait-graph.ts';
 import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
 import { findCycles, hasWaits } from './wait-graph.ts';
@@ -71,7 +70,6 @@ export class DeadlockDetector {
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
     this.#casts.on('deadlock.waits', (body) => this.#onReport(body));
     this.#casts.on('deadlock.confirm', (body) => void this.#confirm(body));
-    serveOldProbes(this.#casts, this.#waiters, (victim, length) => this.#abort(victim, length));
   }
 
   /**
@@ -159,7 +157,7 @@ export class DeadlockDetector {
     }
   }
 
-  #abort(victim: Waiter, length: number | undefined): void {
+  #abort(victim: Waiter, length: number): void {
     this.#waiters.remove(victim);
     this.#ports.env.log.info({ length }, 'txn: deadlock detected; aborting one transaction');
     reached('deadlock: a victim was chosen');

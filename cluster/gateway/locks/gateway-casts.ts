@@ -16,8 +16,6 @@ type Handlers = { [N in Name]?: (body: DeadlockBodies[N]) => void };
 const BY_NAME: { readonly [N in Name]: PeerMessage<DeadlockBodies[N]> } = {
   'deadlock.waits': MESSAGES.deadlockWaits,
   'deadlock.confirm': MESSAGES.deadlockConfirm,
-  'deadlock.probe': MESSAGES.deadlockProbe,
-  'deadlock.victim': MESSAGES.deadlockVictim,
 };
 
 export class GatewayCasts {

@@ -143,11 +143,6 @@ export class LockWaiters {
     const asked = await this.#requestBlockers(must(waiters[0]), { all });
     if (asked.kind !== 'reply') return;
     const reply = blockersIn(asked);
-    if (reply !== undefined && reply.all === undefined) {
-      // A leader of an older release answers for one transaction at a time.
-      await Promise.all(due.map((waiter) => this.#refreshOne(waiter)));
-      return;
-    }
     const ofLocks = holdersByWaiter(reply?.all?.waits);
     const ofReservations = holdersByWaiter(reply?.all?.reservationWaits);
     for (const waiter of waiters) {
@@ -156,15 +151,6 @@ export class LockWaiters {
     }
     const unknown = new Set(reply?.all?.unknown ?? all);
     for (const waiter of due) noteCheck(waiter, !unknown.has(waiter.txnId));
-  }
-
-  async #refreshOne(waiter: Waiter): Promise<void> {
-    const asked = await this.#requestBlockers(waiter);
-    if (asked.kind !== 'reply') return;
-    const reply = blockersIn(asked);
-    waiter.holders = reply?.blockers;
-    waiter.isForReservation = false;
-    noteCheck(waiter, reply?.isWaiting === true);
   }
 
   /** Asks the leader which transactions block the waiter. Returns an empty list if the leader does not answer. */

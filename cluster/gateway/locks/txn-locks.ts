@@ -44,7 +44,6 @@ import type { TxnServices } from '../txn-services.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { MOVED_PAUSE_MS } from '../txn-services.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
-import { SINCE } from '../../../base/version.ts';
 
 /**
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
@@ -183,8 +182,7 @@ export class TxnLocks {
   ): Promise<LockedRow[]> | undefined {
     const upcoming = this.#txn.upcomingLocks;
     if (upcoming === undefined || !this.#mayLockAhead) return undefined;
-    const { router, self, version } = this.#services;
-    if (version.current < SINCE.lockAhead) return undefined;
+    const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
     // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
     if (keys.some((key) => this.#txn.grants.locks.has(key))) return undefined;

@@ -57,7 +57,7 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
   return cycles;
 }
 
-export function hasWaits({ waits, reservationWaits = [] }: WaitReport): boolean {
+export function hasWaits({ waits, reservationWaits }: WaitReport): boolean {
   return waits.length + reservationWaits.length > 0;
 }
 
@@ -73,7 +73,7 @@ function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
       for (const waitsAs of waiters) graph.set(waitsAs, { waitsAs, holders, isForReservation });
     }
   };
-  for (const { waits, reservationWaits = [], aliases } of reports) {
+  for (const { waits, reservationWaits, aliases } of reports) {
     add(waits, false);
     add(reservationWaits, true);
     for (const [id, waitsAs] of aliases) {

@@ -52,8 +52,7 @@ export class LeaderScans {
   }
 
   /**
-   * Runs a step on `node`. Returns null if the step failed or was declined, for example by an older release without
-   * distributed scans.
+   * Runs a step on `node`. Returns null if the step failed or was declined.
    */
   async requestStep(
     node: NodeId,

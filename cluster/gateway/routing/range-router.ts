@@ -227,7 +227,7 @@ export class RangeRouter {
     const options = { timeoutMs: FIND_LEADER_MS };
     const asked = await this.sendOnce(descriptor, { kind: 'describe' }, options, tries);
     const reply = asked.kind === 'reply' ? asked.reply : undefined;
-    return reply?.kind === 'described' && reply.isApplying === true;
+    return reply?.kind === 'described' && reply.isApplying;
   }
 
   /** Sends a request to the presumed leader once, without retrying. */

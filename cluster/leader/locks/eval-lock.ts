@@ -62,7 +62,7 @@ const GIVEN_UP: RangeReply = { kind: 'unavailable', reason: 'the lock request wa
 
 /**
  * The limit on one transaction's row locks in a range. Gateways switch to span locks well below it. It is reached only
- * by a gateway of an older release, or by a transaction whose keys interleave with those of another large transaction.
+ * by a transaction whose keys interleave with those of another large transaction.
  */
 const LOCKS_PER_TXN_MAX = 200_000;
 /** A look-ahead request is refused if its rows are larger than this. Its gateway could not keep them. */
@@ -539,8 +539,7 @@ export function blockersOf(leader: LeaderState, request: BlockersRequest): Range
   const { txnId, all, inCycleWith } = request;
   const { locks, lockJobs, reservations } = leader;
   if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith);
-  const isWaiting = lockJobs.has(txnId);
-  const reply = { kind: 'blockers', isWaiting, blockers: locks.blockersOf(txnId) } as const;
+  const reply = { kind: 'blockers', blockers: locks.blockersOf(txnId) } as const;
   if (all === undefined) return reply;
   const reservationWaits = reservations.waitsOf(all);
   const unknown = all.filter((each) => !lockJobs.has(each));

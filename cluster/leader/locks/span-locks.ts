@@ -6,9 +6,6 @@
  * Invariants: a span lies within one index, so it never contains a schema fence. Spans of different transactions
  * overlap only if their strengths are compatible. Nothing waits here: lock-table.ts turns a span lock into a row lock
  * for each key that another transaction has to wait for.
- *
- * A leader of the previous release takes row locks instead, up to its limit. It does not inherit a transaction that has
- * span locks, and so rejects that transaction's commit.
  */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';

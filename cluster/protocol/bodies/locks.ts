@@ -5,8 +5,7 @@ import type { LockWaits } from '../requests.ts';
 /** The lock waits of one gateway's transactions. */
 export interface WaitReport {
   readonly waits: readonly LockWaits[];
-  /** Older releases neither send nor read the waits for reservations. */
-  readonly reservationWaits?: readonly LockWaits[];
+  readonly reservationWaits: readonly LockWaits[];
   /** Pairs of ids that belong to one session: it may hold locks under the first, and is waiting under the second. */
   readonly aliases: readonly (readonly [TxnId, TxnId])[];
 }
@@ -23,27 +22,14 @@ export interface Confirmation {
   readonly wait: number;
 }
 
-export interface Probe {
-  /** The path from the transaction that started the probe to the one whose blockers are requested next. */
-  readonly path: readonly TxnId[];
-}
-
-export interface Verdict {
-  readonly victim: TxnId;
-  /** The length of the cycle. The previous release does not send it. */
-  readonly length?: number;
-}
-
 /** The messages that a third node can relay, by name. */
 export interface DeadlockBodies {
   'deadlock.waits': SentReport;
   'deadlock.confirm': Confirmation;
-  'deadlock.probe': Probe;
-  'deadlock.victim': Verdict;
 }
 
 export interface Relayed<Name extends keyof DeadlockBodies = keyof DeadlockBodies> {
-  /** A transaction id that names the receiving gateway. Older releases address these messages by transaction. */
+  /** A transaction id that names the receiving gateway. */
   readonly lockId: string;
   readonly method: Name;
   readonly body: DeadlockBodies[Name];

@@ -16,8 +16,7 @@ export interface ScanStep {
 export interface StepAnswer {
   readonly bytes: Uint8Array;
   readonly readBytes: number;
-  /** Older releases omit it. */
-  readonly rows?: ScannedRows;
+  readonly rows: ScannedRows;
   /** The key at which the next step starts, or null if the span is finished. */
   readonly resume: Key | null;
 }

@@ -26,7 +26,6 @@ export interface SnapshotRequest {
   readonly rangeId: number;
   /**
    * The requester's last applied entry, which is therefore committed. The requester rejects snapshots older than that.
-   * Older releases do not send this field.
    */
   readonly committed?: LogPosition | undefined;
 }

@@ -4,9 +4,7 @@
  * The node knows all rows as of one timestamp, and the limit is never above it. A protection that the node has not seen
  * yet commits above that timestamp, so its history is still there. No node has to confirm a new protection.
  *
- * The rows come from a snapshot read and then from a feed, which wakes no range. Older members serve no feeds, so the
- * read is repeated while the cluster version is too low. The limit applies then too, because another node may already
- * have seen the version rise and created a protection.
+ * The rows come from a snapshot read and then from a feed, which wakes no range.
  */
 import type { Env } from '../../../base/env/env.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
@@ -23,11 +21,10 @@ import { ScratchError } from '../../../base/scratch.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { spansOverlap, type Span } from '../../../base/span.ts';
 import { TS_ZERO, maxTimestamp, minTimestamp, type Timestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 
 export interface FollowerPorts {
   readonly env: Env;
-  readonly kv: Pick<KvClient, 'feed' | 'clusterVersion'> & { readonly protections: ProtectionRows };
+  readonly kv: Pick<KvClient, 'feed'> & { readonly protections: ProtectionRows };
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -100,9 +97,9 @@ export class ProtectionFollower {
   }
 
   async #run(): Promise<void> {
-    const { env, kv } = this.#ports;
+    const { env } = this.#ports;
     while (!this.#stopping.signal.aborted) {
-      if ((await this.catchUp()) && kv.clusterVersion() >= SINCE.feeds) await this.#follow();
+      if (await this.catchUp()) await this.#follow();
       await env.scheduler.sleep(PAUSE_MS);
     }
   }

@@ -90,8 +90,6 @@ export interface Database {
   readonly allowsConnections: boolean;
   /** The database's maximum number of connections, or -1 if only the node's limit applies. */
   readonly connectionLimit: number;
-  /** True if the pg_stat_statements extension is installed in the database. Only release 3 reads it. */
-  readonly countsStatements?: boolean | undefined;
   /** True if the coord extension is installed in the database. */
   readonly hasCoord?: boolean | undefined;
   /** The per-database data. Absent for the database that the descriptor's top-level fields describe (databases.ts). */

@@ -37,7 +37,7 @@ export interface ResolvedBody {
   readonly sql: string;
   readonly uses: readonly ViewUse[];
   /**
-   * The routine body that was resolved. It detects a stale record, because an older node replaces the body without
+   * The routine body that was resolved. It detects a stale record, because version 3 replaced the body without
    * updating this record.
    */
   readonly written: string;

@@ -25,8 +25,8 @@ export class CatalogCache {
   /** The OID of the database. */
   readonly database: number;
   readonly keys: DatabaseKeys;
-  /** True once the database's dependency graph is known to be final. It then stays so (schema-version.ts). */
-  isGraphFinal = false;
+  /** True once the database is known to have its dependency graph, which it then keeps (schema-version.ts). */
+  hasGraph = false;
   readonly decoded = new DecodedDescriptors();
   readonly #byId = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();

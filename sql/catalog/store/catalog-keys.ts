@@ -5,7 +5,7 @@
  *   0x02 'n' <schema> 0x00 <name>       name entry; tables, indexes, sequences and views share one namespace
  *   0x02 'n' <schema> 0x00 0x00 <name>  name entry of a type
  *   0x02 'p' <object> <descriptor>      the dependency edges between an object and a descriptor that refers to it
- *   0x02 'u' <object> <descriptor>      a dependency as older releases read it (older-releases.ts)
+ *   0x02 'u' <object> <descriptor>      a dependency as version 3 read it (uses-keys.ts)
  *   0x02 's' <name>                     the OID of a schema, except for the built-in schemas
  *   0x02 'e' <name>                     the OID and schema of an installed extension
  *   0x02 'c' <catalog> <object>         the comment on a system object or an extension

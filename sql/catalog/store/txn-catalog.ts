@@ -16,7 +16,6 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { keyAfter } from '../../../base/span.ts';
 import { wait } from '../../../base/steps.ts';
-import { SINCE } from '../../../base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
@@ -42,8 +41,7 @@ import type { CatalogPart, DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_KEYS, FIRST_OBJECT_ID, databaseKey, owningDatabaseKey } from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
-import type { GraphState } from './schema-version.ts';
-import { encodeSchemaVersion, graphStateOf } from './schema-version.ts';
+import { encodeSchemaVersion, hasGraphStamp } from './schema-version.ts';
 
 /** Schemas that always exist. */
 export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
@@ -524,32 +522,27 @@ export class TxnCatalog {
   }
 
   /**
-   * Returns the state of the dependency graph. Unless it is final, the read joins the read set, so that a concurrent
-   * schema change by an older node aborts this transaction instead of going unnoticed.
+   * Returns whether the database has its dependency graph. If not, the read joins the read set, so that a concurrent
+   * migration aborts this transaction, which would otherwise repeat it or overwrite its stamp.
    */
-  *graphState(keys = this.keys): Steps<GraphState> {
-    if (this.#cache.isGraphFinal && keys === this.keys) return 'final';
+  *hasGraph(keys = this.keys): Steps<boolean> {
+    if (this.#cache.hasGraph && keys === this.keys) return true;
     const { readCount } = this.#txn;
     const version = yield* wait(this.#txn.get(keys.key('version'), undefined));
-    const state =
-      version === undefined ? yield* this.#initialGraphState(keys) : graphStateOf(version);
-    if (state !== 'final') return state;
+    // A database without a schema version needs no migration if it is empty.
+    if (!(version === undefined ? yield* this.#isEmpty(keys) : hasGraphStamp(version)))
+      return false;
     this.#txn.forgetReads({ readCount });
     // The transaction's own stamp does not count, because it may be rolled back.
-    if (keys === this.keys && !this.#hasChanged) this.#cache.isGraphFinal = true;
-    return state;
+    if (keys === this.keys && !this.#hasChanged) this.#cache.hasGraph = true;
+    return true;
   }
 
-  /** The graph of a database without a schema version is complete if the database is empty. */
-  *#initialGraphState(keys: DatabaseKeys): Steps<GraphState> {
+  *#isEmpty(keys: DatabaseKeys): Steps<boolean> {
     const cursor = this.#txn.scan(keys.span('descriptors'), undefined, { limit: 1 });
     const rows = yield* wait(cursor.next());
     cursor.close();
-    return rows === undefined ? this.#completeGraphState() : 'stale';
-  }
-
-  #completeGraphState(): GraphState {
-    return this.#kv.clusterVersion() >= SINCE.dependencyGraph ? 'final' : 'provisional';
+    return rows === undefined;
   }
 
   /** Returns true if this transaction has dropped the descriptor. */
@@ -595,10 +588,9 @@ export class TxnCatalog {
    */
   *#change(keys = this.keys, id?: number, isRebuilt = false): Steps<void> {
     yield* this.#begin();
-    const before = yield* this.graphState(keys);
-    const state = before === 'provisional' || isRebuilt ? this.#completeGraphState() : before;
+    const hasGraph = (yield* this.hasGraph(keys)) || isRebuilt;
     this.#writes = { id, count: (this.#writes?.count ?? 0) + 1, previous: this.#writes };
-    const version = encodeSchemaVersion(this.#kv.uniqueInt(), state);
+    const version = encodeSchemaVersion(this.#kv.uniqueInt(), hasGraph);
     yield* wait(this.#txn.put(keys.key('version'), version, undefined));
   }
 

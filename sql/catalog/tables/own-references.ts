@@ -80,17 +80,3 @@ export function rejectWholeRow(sql: string | undefined, table: Table, part: stri
     detail: `${part} contains a whole-row table reference.`,
   });
 }
-
-/** Releases up to version 4 stored a check as it was written, and left its qualifiers behind in a rename or a copy. */
-export function withUnqualifiedChecks(table: TableDescriptor): TableDescriptor {
-  if (!table.checks.some(mayBeQualified)) return table;
-  const checks = table.checks.map((check) =>
-    mayBeQualified(check) ? { ...check, sql: withOwnReferences(check.sql, table) } : check,
-  );
-  return { ...table, checks };
-}
-
-/** Only a shortcut: the printer writes no space around the dot, and the syntax tree decides. */
-function mayBeQualified({ sql }: { readonly sql: string }): boolean {
-  return /\.[^\d\s]/.test(sql);
-}

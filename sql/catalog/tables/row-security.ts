@@ -14,10 +14,7 @@ import type { RolePrivileges } from '../roles/role-privileges.ts';
 
 export const NO_ROW_SECURITY: RowSecurity = { isEnabled: false, isForced: false, policies: [] };
 
-/**
- * Returns the settings to store, or undefined if they are all defaults. Older nodes without row security can then still
- * use the table.
- */
+/** Returns the settings to store, or undefined if they are all defaults. */
 export function storedRowSecurity(security: RowSecurity): RowSecurity | undefined {
   const { isEnabled, isForced, policies } = security;
   return isEnabled || isForced || policies.length > 0 ? security : undefined;

@@ -96,7 +96,7 @@ export function* withNamedRelations<D extends Descriptor>(
   return { ...holder, namedRelations: named.length === 0 ? undefined : named };
 }
 
-type NameLookup = Pick<TxnCatalog, 'nameInTxn' | 'hasDropped'>;
+export type NameLookup = Pick<TxnCatalog, 'nameInTxn' | 'hasDropped'>;
 
 function* lookUp(
   catalog: NameLookup,

@@ -85,9 +85,9 @@ function* createDatabase(
     ownerName === undefined
       ? editor.ports.user.oid
       : (yield* newOwner(editor, { name: ownerName, position: 0 })).oid;
-  const { countsStatements, hasCoord } = databaseNamed(roles, source) ?? {};
+  const { hasCoord } = databaseNamed(roles, source) ?? {};
   const parts = copiedParts(topLevelParts(rolesIn(roles, template.oid)), ids);
-  const databases = [...databasesOf(roles), { ...made, oid, parts, countsStatements, hasCoord }];
+  const databases = [...databasesOf(roles), { ...made, oid, parts, hasCoord }];
   yield* editor.writeRoles(withObjectOwner({ ...roles, databases }, 'd', oid, owner));
 }
 

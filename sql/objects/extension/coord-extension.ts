@@ -1,6 +1,5 @@
 /** Installs the `coord` extension, by running a script that creates its schema, tables and functions. */
 import type { Steps } from '../../../base/steps.ts';
-import { SINCE } from '../../../base/version.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
@@ -27,7 +26,6 @@ export function* checkCoordInstall(editor: SchemaEditor, schema: string | undefi
     const hint = 'Must be superuser to create this extension.';
     throw denied(`permission denied to create extension "${COORD}"`).with({ hint });
   }
-  requireCoordVersion(editor);
   if ((schema ?? COORD) !== COORD) {
     throw notSupported(
       `extension "${COORD}" must be installed in schema "${COORD}"`,
@@ -38,15 +36,6 @@ export function* checkCoordInstall(editor: SchemaEditor, schema: string | undefi
   throw new SqlError(SQLSTATE.DUPLICATE_SCHEMA, `schema "${COORD}" already exists`, {
     hint: `Extension "${COORD}" creates this schema. Rename or drop the existing one.`,
   });
-}
-
-export function requireCoordVersion({ ports }: SchemaEditor): void {
-  if (ports.clusterVersion() >= SINCE.coordination) return;
-  throw new SqlError(
-    SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
-    `extension "${COORD}" requires cluster version ${SINCE.coordination}`,
-    { hint: 'Finish the upgrade of all nodes. SHOW NODES lists their versions.' },
-  );
 }
 
 /** Runs the script. Its result does not depend on the session's user or settings. */

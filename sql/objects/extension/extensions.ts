@@ -22,11 +22,7 @@ import type { CreateExtension, DropExtension } from '../../parser/ast/ast-schema
 import { forgetPrivileges, withObject } from '../role/owners.ts';
 import { dependOnRole } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import {
-  installStatStatements,
-  PG_STAT_STATEMENTS,
-  setStatementStatsEnabled,
-} from './stat-statements-extension.ts';
+import { installStatStatements, PG_STAT_STATEMENTS } from './stat-statements-extension.ts';
 import {
   checkCoordInstall,
   installCoord,
@@ -178,7 +174,6 @@ export function* dropExtension(
 /** Removes an extension whose members have been dropped. */
 export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry): Steps<void> {
   const { catalog } = editor.ports;
-  if (extension.name === PG_STAT_STATEMENTS) yield* setStatementStatsEnabled(editor, false);
   if (extension.name === COORD) yield* setHasCoord(editor, false);
   if (extension.name === COORD) yield* requireNoFencedTables(editor);
   yield* catalog.removeExtension(extension.name);

@@ -1,11 +1,7 @@
-/**
- * Installs and removes the pg_stat_statements extension. Besides its functions it has two views, and a flag in the
- * database's catalog entry that makes the nodes of release 3 collect statement statistics. Newer nodes always do.
- */
+/** Installs the pg_stat_statements extension, which has two views besides its functions. */
 import { assert } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { PUBLIC, defaultAcl } from '../../catalog/roles/acl.ts';
-import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
@@ -37,16 +33,4 @@ export function* installStatStatements(
     const acl = [...defaultAcl('r', BOOTSTRAP), PUBLIC_SELECT];
     yield* editor.write({ ...made, acl, extensionOid: oid, version: made.version + 1 });
   }
-  yield* setStatementStatsEnabled(editor, true);
-}
-
-export function* setStatementStatsEnabled(
-  editor: SchemaEditor,
-  countsStatements: boolean,
-): Steps<void> {
-  const oid = editor.catalog.database;
-  yield* editor.editRoles((roles) => {
-    const database = databaseWithOid(roles, oid);
-    return database === undefined ? roles : withDatabase(roles, { ...database, countsStatements });
-  });
 }

@@ -1,6 +1,5 @@
 /** CREATE, ALTER and DROP PUBLICATION, and what other statements must do for publications. */
 import type { Steps } from '../../../base/steps.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressOf } from '../../catalog/dependencies.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -35,13 +34,6 @@ export function* createPublication(
 ): Steps<void> {
   const { isForAllTables, tables } = statement;
   const { name } = statement.name;
-  if (editor.ports.clusterVersion() < SINCE.logicalReplication) {
-    throw new SqlError(
-      SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
-      `publications require cluster version ${SINCE.logicalReplication}`,
-      { hint: 'Finish the upgrade of all nodes. SHOW NODES lists their versions.' },
-    );
-  }
   yield* editor.requireDatabasePrivilege('C');
   if (isForAllTables) yield* requireSuperuser(editor, 'create FOR ALL TABLES publication');
   yield* requireFreePublicationName(editor, name);

@@ -18,7 +18,6 @@ import {
 import { descriptorOperations, checkUsualOwner } from '../common-operations.ts';
 import { onExtension, onTypes, onUses } from '../references.ts';
 import { remapRoutine } from '../remap.ts';
-import { resolveStoredNames } from './upgrade.ts';
 import { ownerAndPrivileges } from '../role-references.ts';
 import { withMembership } from '../extension/members.ts';
 import { wait } from '../../../base/steps.ts';
@@ -49,7 +48,6 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   remap: remapRoutine,
   // In PostgreSQL, a cast has no owner.
   roleReferences: (routine) => (routine.word === 'cast' ? [] : ownerAndPrivileges(routine)),
-  upgrade: resolveStoredNames,
 
   references(routine) {
     const { id, result, aggregate, parameters } = routine;

@@ -3,7 +3,6 @@
  * A statement that talks to the publisher makes its plan before that, and again in the transaction that writes it.
  */
 import type { Steps } from '../../../base/steps.ts';
-import { SINCE } from '../../../base/version.ts';
 import { denied, notOwner } from '../../catalog/roles/denials.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
@@ -82,12 +81,7 @@ export function ownerMustBeSuperuser({ name }: Subscription): SqlError {
 }
 
 /** Checks that the cluster can have this many subscriptions. */
-export function checkSubscriptionCount({ ports }: SchemaEditor, count: number): void {
-  if (ports.clusterVersion() < SINCE.logicalReplication) {
-    throw wrongState('subscriptions are not available while a node runs an older release').with({
-      hint: 'Finish the upgrade of all nodes first.',
-    });
-  }
+export function checkSubscriptionCount(count: number): void {
   if (count <= SUBSCRIPTIONS_MAX) return;
   const message = `a cluster can have at most ${SUBSCRIPTIONS_MAX} subscriptions`;
   throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message);
@@ -131,7 +125,7 @@ function* planCreation(
   if (createsSlot) ports.requireTopLevel('CREATE SUBSCRIPTION ... WITH (create_slot = true)');
   yield* requireSuperuser(editor, 'create');
   requireFreeName(editor, roles, name);
-  checkSubscriptionCount(editor, subscriptionsOf(roles).length + 1);
+  checkSubscriptionCount(subscriptionsOf(roles).length + 1);
   checkConnection(ports, connection);
   checkPublicationList(publications);
   if (connects) return { kind: 'refresh', subscription, copiesData, createsSlot };

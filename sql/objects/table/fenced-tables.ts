@@ -33,7 +33,6 @@ function* requireFenceable(editor: SchemaEditor, table: TableDescriptor): Steps<
     });
   if (isTemporary(table)) throw refusal('temporary table');
   if (materializedOf(table) !== undefined) throw refusal(kindOf(table));
-  // The extension also proves that the cluster has no node of an older release, which would ignore the parameter.
   if ((yield* editor.catalog.extensions()).some(({ name }) => name === COORD)) return;
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,

@@ -23,7 +23,7 @@ import type { Row } from '../../types/datum.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { candidatesOf, txnOf, type Frame } from '../frame.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
-import { readRevision, requireRevisions } from '../row-revision.ts';
+import { readRevision } from '../row-revision.ts';
 import { goalBelow } from '../row-goal.ts';
 import { sourceAt, type ScanNeeds } from './build-scan.ts';
 
@@ -68,7 +68,6 @@ export function buildRevisionScan(
   const keySlot = input.columns.indexOf(scan.keyColumn.id);
   const sourceIn = (frame: Frame): RevisionSource => {
     const { execution } = frame;
-    requireRevisions(execution);
     const { reads = txnOf(frame) } = sourceAt(scan, execution) ?? execution;
     const candidates = candidatesOf(frame, scan.keyColumn.id);
     if (candidates === undefined) return { reads, codecAt, keySlot };

@@ -18,7 +18,6 @@ import type { KnownSession, SessionActivity } from './known-session.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import { QUESTIONS } from '../questions.ts';
 import type { PeerQuestion } from '../../../base/kv/peer-question.ts';
-import { forOlderRelease } from '../stats/older-statement-stats.ts';
 
 /** A session as reported by its node. */
 export interface ReportedSession extends SessionActivity {
@@ -71,11 +70,7 @@ export function answerPeers(shared: SharedState): void {
   peers.onQuestion(QUESTIONS.sessions, () => localNodeView(shared));
   peers.onQuestion(QUESTIONS.status, () => shared.nodeStatus?.());
   peers.onQuestion(QUESTIONS.signal, (request) => signalHere(shared, request));
-  peers.onQuestion(QUESTIONS.statements, ({ selection }) =>
-    selection === undefined
-      ? forOlderRelease(statementCounts.report('all'))
-      : statementCounts.report(selection),
-  );
+  peers.onQuestion(QUESTIONS.statements, ({ selection }) => statementCounts.report(selection));
   acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
   peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
   acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());

@@ -11,7 +11,6 @@ import { parseReplicationCommand } from '../../replication/slots/command-parser.
 import { INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { requireReplicationVersion } from './session-slots.ts';
 import { requireReplicationLogin } from './slot-access.ts';
 import { checkSnapshotAction, startSnapshot } from './slot-snapshots.ts';
 import { startReplication } from './start-replication.ts';
@@ -28,7 +27,6 @@ export function* runReplicationCommand(
   const command = parseReplicationCommand(text);
   if (ctx.block?.isFailed === true) throw inFailedTransaction();
   requireReplicationLogin(ctx);
-  requireReplicationVersion(ctx.shared.kv);
   switch (command.kind) {
     case 'IDENTIFY_SYSTEM':
       yield* wait(identifySystem(ctx, sink));

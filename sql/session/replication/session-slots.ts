@@ -4,7 +4,6 @@
  */
 import type { KvAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import { SINCE } from '../../../base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ActiveSlot } from '../../replication/slots/active-slots.ts';
@@ -135,8 +134,7 @@ export class SessionSlots {
   }
 
   async #run<T>(operation: () => Promise<T>): Promise<T> {
-    const { kv, activeSlots } = this.#ctx.shared;
-    requireReplicationVersion(kv);
+    const { activeSlots } = this.#ctx.shared;
     const running = activeSlots.whenClosed().then(() => {
       this.#ctx.signal.throwIfAborted();
       return operation();
@@ -212,14 +210,6 @@ export class SessionSlots {
   #store(signal = this.#ctx.signal): SlotStore {
     return new SlotStore(this.#ctx.shared.kv, signal);
   }
-}
-
-export function requireReplicationVersion(kv: SharedState['kv']): void {
-  if (kv.clusterVersion() >= SINCE.logicalReplication) return;
-  const message = `logical replication requires that every node runs version ${SINCE.logicalReplication} or newer`;
-  throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message, {
-    hint: 'Finish the rolling upgrade.',
-  });
 }
 
 function lockLost(name: string): SqlError {

@@ -1,7 +1,6 @@
 /** The cluster-wide rows of `pg_replication_slots`, `pg_stat_replication` and `pg_stat_replication_slots`. */
 import { slotProtectionOwner } from '../../../base/kv/protections.ts';
 import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { confirmedBy, lsnOf } from '../../replication/lsn.ts';
@@ -21,8 +20,8 @@ async function activeSlots({ shared }: ViewContext): Promise<readonly ActiveSlot
   return [...(await shared.activeSlots.report()), ...(await others).flat()];
 }
 
-async function allSlots({ shared: { kv }, signal }: ViewContext): Promise<readonly ListedSlot[]> {
-  return kv.clusterVersion() < SINCE.logicalReplication ? [] : new SlotStore(kv, signal).list();
+function allSlots({ shared, signal }: ViewContext): Promise<readonly ListedSlot[]> {
+  return new SlotStore(shared.kv, signal).list();
 }
 
 export async function slotRows(ctx: ViewContext): Promise<Iterable<SystemRow>> {

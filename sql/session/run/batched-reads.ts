@@ -40,10 +40,6 @@ export class BatchedReads implements Pick<KvClient, keyof Execution['kv']> {
     throw new NotBatchable();
   }
 
-  clusterVersion(): number {
-    throw new NotBatchable();
-  }
-
   uniqueInt(): bigint {
     throw new NotBatchable();
   }

@@ -2,7 +2,7 @@
  * The requests with which a node gets sequence values from the leader of the sequence's range, and returns unused ones.
  * The asking session has already checked its privileges.
  *
- * A leader may decline, and one of an older release is not asked. The asking node then runs its own
+ * A leader may decline. The asking node then runs its own
  * transaction, which also produces the right error if the sequence is exhausted or has changed.
  */
 import type { NodeId } from '../../../base/ids.ts';

@@ -100,7 +100,6 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly effects: Effects;
   readonly tracker: StatementTracker = new StatementTracker(this);
   readonly kvOfPlans: Execution['kv'] = {
-    clusterVersion: () => this.shared.kv.clusterVersion(),
     latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
     latestScan: (...request) => this.shared.kv.latestScan(...request),
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),

@@ -1,6 +1,6 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
 import type { Steps } from '../../../base/steps.ts';
-import { rebuildGraphIfStale } from '../../ddl/dependency-graph.ts';
+import { migrateCatalog } from '../../migrations/catalog-migration.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import type { Notice } from '../../errors/notice.ts';
@@ -75,7 +75,7 @@ export function* runSchemaChange(
       note: (notice) => notices.push(notice),
       buildLater: isAlone ? (build) => builds.push(build) : undefined,
     });
-    if (!block.isReadOnly) yield* rebuildGraphIfStale(editor);
+    if (!block.isReadOnly) yield* migrateCatalog(editor);
     yield* ctx.routines.around([], applyOrRestart(editor));
     yield* propagateToChildren(editor);
     yield* updateWriteRefusals(editor);

@@ -86,7 +86,6 @@ export function makeEditor(
     buildLater,
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),
-    clusterVersion: () => kv.clusterVersion(),
     hasPendingEvents: (tableId) =>
       block.hasUnchecked && block.deferred.hasPendingEventsFor(tableId),
     at: (position, work) => {

@@ -16,7 +16,7 @@ export interface ClusterScans {
   readonly counts: ReadonlyMap<number, Readonly<ScanCount>>;
   /** When each node that answered began to count, in Unix milliseconds. */
   readonly since: readonly { readonly node: NodeId; readonly ms: number }[];
-  /** The nodes that did not answer, or run a release that does not count scans. */
+  /** The nodes that did not answer. */
   readonly missing: readonly NodeId[];
 }
 

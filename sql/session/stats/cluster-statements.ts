@@ -2,7 +2,6 @@
 import type { NodeId } from '../../../base/ids.ts';
 import { QUESTIONS } from '../questions.ts';
 import type { SessionWith } from '../state/session-context.ts';
-import { fromOlderRelease } from './older-statement-stats.ts';
 import { sumOfRuns } from './run-counts.ts';
 import type { ReportedStatement } from './statement-entry.ts';
 import { keyOf } from './statement-entry.ts';
@@ -26,7 +25,7 @@ const SHARED_MS_MAX = 30_000;
 
 interface NodeAnswer {
   readonly node: NodeId;
-  readonly state: 'reporting' | 'older release' | 'no answer';
+  readonly state: 'reporting' | 'no answer';
   readonly stats: NodeStatementStats | undefined;
 }
 
@@ -38,10 +37,8 @@ export function statsOfNodes(
   const ask = async (node: NodeId): Promise<NodeAnswer> => {
     if (node === kv.nodeId)
       return { node, state: 'reporting', stats: statementCounts.report(selection) };
-    const answer = await kv.peers.askPeer(node, QUESTIONS.statements, { selection });
-    if (answer === undefined) return { node, state: 'no answer', stats: undefined };
-    if ('entries' in answer) return { node, state: 'reporting', stats: answer };
-    return { node, state: 'older release', stats: fromOlderRelease(answer) };
+    const stats = await kv.peers.askPeer(node, QUESTIONS.statements, { selection });
+    return { node, state: stats === undefined ? 'no answer' : 'reporting', stats };
   };
   const nodes = new Set([kv.nodeId, ...kv.nodes().map(({ nodeId }) => nodeId)]);
   return Promise.all(Array.from(nodes, ask));

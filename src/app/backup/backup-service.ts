@@ -27,7 +27,6 @@ import { BackupError, CLOCK_AHEAD_MAX_MS } from '../../../base/kv/backups.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { addMs, maxTimestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { BackupHost } from './backup-host.ts';
 import { archiveAt, cancellable } from './backup-host.ts';
 import { droppedIndexOf } from './full-scan.ts';
@@ -179,16 +178,7 @@ export class BackupService implements Backups {
     { signal, reserve }: Pick<OpenOptions, 'signal' | 'reserve'>,
     work: (archive: Archive) => Promise<T>,
   ): Promise<T> {
-    return cancellable(signal, () => {
-      if (this.#host.kv.clusterVersion() < SINCE.feeds) {
-        throw new BackupError(
-          'not_configured',
-          `backups need every node to run version ${SINCE.feeds} or newer`,
-          'Finish the upgrade of the cluster first.',
-        );
-      }
-      return work({ ...archiveAt(this.#host, location, signal), reserve });
-    });
+    return cancellable(signal, () => work({ ...archiveAt(this.#host, location, signal), reserve }));
   }
 }
 

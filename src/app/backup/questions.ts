@@ -1,7 +1,6 @@
 /** The questions that the backup services of the nodes ask each other. */
 import type { BackupJobStatus } from '../../../base/kv/backups.ts';
 import type { PeerQuestion } from '../../../base/kv/peer-question.ts';
-import { SINCE } from '../../../base/version.ts';
 
 /** What only the node knows: the progress of a job or restore that it runs, or why it cannot run a job. */
 export interface Activity extends Pick<
@@ -17,12 +16,10 @@ export const BACKUP_QUESTIONS: {
 } = {
   changed: {
     kind: 'backups changed',
-    since: SINCE.feeds,
     purpose: 'Announce that a backup job has changed, or that one is running.',
   },
   activity: {
     kind: 'backup activity',
-    since: SINCE.feeds,
     purpose: 'Report the progress of backup jobs and restores.',
   },
 };

@@ -27,8 +27,7 @@ export interface Readings {
 }
 
 const NO_RESPONSE_WARNING = 'is not responding: start it, or check its network connection';
-const NO_METRICS_WARNING =
-  'is connected but reports no metrics: upgrade it if it runs an older version, or check its load and network';
+const NO_METRICS_WARNING = 'is connected but reports no metrics: check its load and network';
 
 export function readingOf(status: NodeStatus): Reading {
   const samples = metricsOf(status).matchAll(/^(\w+) (\S+)$/gm);

@@ -7,7 +7,7 @@ import type { Reading } from './cluster-metrics.ts';
 import type { NodeReport, RangeSelection } from './cluster-snapshot.ts';
 import type { LedRange } from './reports/report.ts';
 
-const COMMON = { since: 3, timeoutMs: 1000, route: 'node to all' };
+const COMMON = { timeoutMs: 1000, route: 'node to all' };
 
 export const CONSOLE_MESSAGES = {
   report: call<RangeSelection, NodeReport>({
@@ -22,24 +22,21 @@ export const CONSOLE_MESSAGES = {
   }),
   errors: call<null, readonly RecentError[]>({
     ...COMMON,
-    since: 4,
     name: 'console.errors',
     purpose: "List the errors that the node's SQL clients have recently received.",
   }),
   history: call<HistoryQuery, HistoryPoints>({
     ...COMMON,
-    since: 4,
     name: 'console.history',
     purpose: "Report a time window of the node's metrics history.",
   }),
   feeds: call<null, readonly FeedStatus[]>({
     ...COMMON,
-    since: 4,
     name: 'console.feeds',
     purpose: "List the node's open change feeds.",
   }),
-  /** An older node sends null, and must not get the end keys, because it would pass them on to any viewer. */
-  ranges: call<'with ends' | null, readonly LedRange[]>({
+  /** A node of version 4 omits the end keys unless the request is this text. */
+  ranges: call<'with ends', readonly LedRange[]>({
     ...COMMON,
     name: 'console.ranges',
     purpose: 'List the busiest and largest ranges that the node leads.',

@@ -69,7 +69,7 @@ export class NodeConsole {
     transport.register(CONSOLE_MESSAGES.errors, () => node.recentErrors());
     transport.register(CONSOLE_MESSAGES.history, (query) => this.history(query));
     transport.register(CONSOLE_MESSAGES.feeds, () => node.kv.openFeeds());
-    transport.register(CONSOLE_MESSAGES.ranges, (wanted) => this.#ledRanges(wanted !== null));
+    transport.register(CONSOLE_MESSAGES.ranges, () => this.#ledRanges());
     this.#overview = new Overview({
       clock: node.env.clock,
       seenFrom: node.id,
@@ -175,15 +175,14 @@ export class NodeConsole {
     return this.#ports.node.membership.current.nodes.map(({ id }) => id);
   }
 
-  #ledRanges(withEnds: boolean): readonly LedRange[] {
+  #ledRanges(): readonly LedRange[] {
     const { store, placement, id: leader } = this.#ports.node;
     const led = store.inKeyOrder().filter(({ raft }) => raft.isLeader);
     return notable(
       led.map((group) => {
         const { bytes = 0, load = 0 } = placement.factsOf(group) ?? {};
         const { rangeId: id, start, end } = group.state.descriptor;
-        const range = { id, start, leader, bytes, requestsPerSecond: Math.round(load) };
-        return withEnds ? { ...range, end } : range;
+        return { id, start, end, leader, bytes, requestsPerSecond: Math.round(load) };
       }),
     );
   }

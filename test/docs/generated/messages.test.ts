@@ -19,6 +19,10 @@ function duration(ms: number): string {
   return ms < 60_000 ? `${ms / 1000} s` : `${ms / 60_000} min`;
 }
 
+function purposeOf({ purpose, since }: { purpose: string; since?: number | undefined }): string {
+  return since === undefined ? purpose : `${purpose} Since version ${since}.`;
+}
+
 it('no two messages have the same name', () => {
   const kinds = ALL_QUESTIONS.map(({ kind }) => kind);
   for (const names of [CALLS_AND_CASTS.map(({ name }) => name), kinds]) {
@@ -32,28 +36,25 @@ it('docs/reference/peer-messages.md is up to date', async () => {
     source: 'the declarations in `peer-messages.ts`, `console-messages.ts` and `questions.ts`',
     blocks: [
       prose(`Nodes exchange these messages besides those of Raft (\`cluster/raft/messages.ts\`). A message with a
-        timeout is a call, which has a reply. The others are one-way, and may be lost. The column _since_ has the
-        first [version](../operate/upgrade.md#versions) that handles the message.
-        It is not sent to older nodes.`),
+        timeout is a call, which has a reply. The others are one-way, and may be lost. A message is not sent to nodes
+        older than the [version](../operate/upgrade.md#versions) that its purpose names.`),
       table(
-        ['message', 'direction', 'since', 'timeout', 'purpose'],
+        ['message', 'direction', 'timeout', 'purpose'],
         CALLS_AND_CASTS.map((message) => [
           `\`${message.name}\``,
           message.route,
-          String(message.since),
           'timeoutMs' in message ? duration(message.timeoutMs) : '',
-          message.purpose,
+          purposeOf(message),
         ]),
       ),
       '## Questions of the SQL layer',
       prose(`These calls travel inside \`${MESSAGES.sqlQuestion.name}\`.`),
       table(
-        ['question', 'since', 'timeout', 'purpose'],
+        ['question', 'timeout', 'purpose'],
         ALL_QUESTIONS.map(({ kind, since, timeoutMs, purpose }) => [
           `\`${kind}\``,
-          String(since),
           duration(timeoutMs ?? MESSAGES.sqlQuestion.timeoutMs),
-          purpose,
+          purposeOf({ purpose, since }),
         ]),
       ),
     ],

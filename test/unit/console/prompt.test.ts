@@ -22,6 +22,7 @@ import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 import { PasswordStretcher } from '../../../base/env/node/stretch-password.ts';
 import { tablePrefix } from '../../../base/kv/keyspace.ts';
 import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
 import type { NodeSettings } from '../../../src/app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import type { PagePorts } from '../../../src/app/node/node-pages.ts';
@@ -108,7 +109,9 @@ beforeAll(async () => {
     reports: {
       inspector: sql.sessions.inspector(),
       notableRanges: () =>
-        Promise.resolve([{ id: 2, start: rangeStart, bytes: 1, requestsPerSecond: 0 }]),
+        Promise.resolve([
+          { id: 2, start: rangeStart, end: keyAfter(rangeStart), bytes: 1, requestsPerSecond: 0 },
+        ]),
       rulesAdmit: (client, database) => admissionTest(sql.login, client, database),
       nowMs: () => nodeClock.wallMs(),
       yieldIfDue: () => undefined,

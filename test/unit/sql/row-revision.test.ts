@@ -1,6 +1,5 @@
-/** Checks the requests that `row_revision` makes, and its cluster version. */
+/** Checks the requests that `row_revision` makes. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { SINCE } from '../../../base/version.ts';
 import { LocalTxn } from '../../support/local-kv-txn.ts';
 import { linesOf, makeHarness } from '../../support/sql-harness.ts';
 
@@ -12,7 +11,7 @@ async function setUp() {
   const sql = (text: string): Promise<string[]> => linesOf(session, text);
   await sql(`CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE own (id int PRIMARY KEY, row_revision int);
     INSERT INTO t SELECT generate_series(1, 600); INSERT INTO own VALUES (1, 1)`);
-  return { kv: harness.kv, sql };
+  return { sql };
 }
 
 it.each([
@@ -25,11 +24,4 @@ it.each([
   expect(await sql(text)).toEqual(['600']);
   expect(spy.mock.calls.length).toBeGreaterThanOrEqual(fewest);
   expect(spy.mock.calls.length).toBeLessThanOrEqual(10 * fewest);
-});
-
-it('is refused while a node runs an older release', async () => {
-  const { kv, sql } = await setUp();
-  vi.spyOn(kv, 'clusterVersion').mockReturnValue(SINCE.coordination - 1);
-  await expect(sql('SELECT row_revision FROM t')).rejects.toMatchObject({ sqlState: '0A000' });
-  expect(await sql('SELECT row_revision FROM own')).toEqual(['1']);
 });

@@ -257,7 +257,6 @@ function editorOf(
     },
     uniqueInt: none,
     nodes: none,
-    clusterVersion: none,
     at: (_, work) => work(),
     notice: none,
     warn: none,

@@ -48,7 +48,7 @@ export interface ClusterHistory {
   /** The start of the first interval, in Unix milliseconds of the server's clock. */
   readonly startMs: number;
   readonly stepMs: number;
-  /** Members whose history is missing, because they did not respond or run an older version. */
+  /** Members whose history is missing, because they did not respond. */
   readonly missing: readonly number[];
   readonly charts: readonly Chart[];
 }

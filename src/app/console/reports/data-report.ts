@@ -1,7 +1,6 @@
 /** Collects the databases, tables, indexes and ranges that the viewer may see. */
 import type { SpanMeasure } from '../../../../base/span-measure.ts';
 import type { Span } from '../../../../base/span.ts';
-import { keyAfter } from '../../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import { DatabaseKeys } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { RangeContents } from '../../../../sql/session/activity/range-contents.ts';
@@ -47,7 +46,7 @@ export async function dataReport(
   const sizes = new Set([...measures.values(), ...ofOthers].map((each) => each?.size));
   if (sizes.has('unavailable')) {
     viewer.problems.push(
-      'Some sizes and row counts are missing: a range has no leader, or its leader did not answer or runs an older version.',
+      'Some sizes and row counts are missing: a range has no leader, or its leader did not answer.',
     );
   }
   if (scans.missing.length > 0)
@@ -194,7 +193,7 @@ function rangesOf(
   const contents = new RangeContents(databases);
   const names = new Set(visible.map(({ database }) => database.name));
   const isVisible = ({ database }: { readonly database: string }): boolean => names.has(database);
-  return ranges.map(({ id, start, end = keyAfter(start), leader, bytes, requestsPerSecond }) => {
+  return ranges.map(({ id, start, end, leader, bytes, requestsPerSecond }) => {
     const values = showsKeys ? contents.valuesAt(start) : undefined;
     const from = values !== undefined && isVisible(values) ? values.text : '';
     return {

@@ -10,13 +10,12 @@ import type { Viewer } from './viewer.ts';
 
 export interface LedRange extends Omit<RangeLoad, 'table' | 'from'> {
   readonly start: Key;
-  /** Absent if the leader runs an older release. */
-  readonly end?: Key | undefined;
+  readonly end: Key;
 }
 
 export interface NodeAnswer<Answer> {
   readonly node: number;
-  /** Undefined if the node did not respond in time, or runs a version that does not know the question. */
+  /** Undefined if the node did not respond in time. */
   readonly answer: Answer | undefined;
 }
 

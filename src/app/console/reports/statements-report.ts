@@ -75,10 +75,6 @@ export async function statementsReport(
       viewer.problems.push(
         `Node ${node} did not answer, so the statements of its clients are missing.`,
       );
-    if (state === 'older release')
-      viewer.problems.push(
-        `Node ${node} runs an older release, so the statements of its clients are incomplete.`,
-      );
   }
   const [count = 0, visibleCount = 0, totalMs = 0] = (rows[0] ?? []).map(Number);
   const [, , collectedMs, isCollecting, mayReset] = nodes[0] ?? [];

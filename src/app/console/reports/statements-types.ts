@@ -35,7 +35,6 @@ export interface StatementSummary {
   /** The name of that SQLSTATE. */
   readonly lastCondition: string | undefined;
   readonly totalMs: number;
-  /** The percentiles are undefined if only nodes of an older release have run the statement. */
   readonly p50Ms: number | undefined;
   readonly p95Ms: number | undefined;
   readonly p99Ms: number | undefined;

@@ -3,7 +3,6 @@ import type { Clock } from '../../../../base/env/env.ts';
 import type { NodeId } from '../../../../base/ids.ts';
 import { isOwnMachine, withPort } from '../../../../base/ip-address.ts';
 import type { KvPeers, PeerQuestion } from '../../../../base/kv/peer-question.ts';
-import { SINCE } from '../../../../base/version.ts';
 
 /** The list is public, so the peers are asked at most this often. */
 const REFRESH_MS = 1000;
@@ -17,7 +16,6 @@ export interface EtcdEndpoint {
 export const ETCD_QUESTIONS: { readonly endpoint: PeerQuestion<object, EtcdEndpoint> } = {
   endpoint: {
     kind: 'etcd endpoint',
-    since: SINCE.coordination,
     purpose: "Report the address at which the node serves etcd's API.",
   },
 };

@@ -21,7 +21,6 @@ import type { Env, Timer } from '../../../../base/env/env.ts';
 import { KvError, SchemaMismatch } from '../../../../base/kv/kv-errors.ts';
 import type { SharedFeed } from '../../../../base/kv/shared-feed/shared-feed.ts';
 import { isPromise, thenMaybe, type MaybePromise } from '../../../../base/maybe-promise.ts';
-import { SINCE } from '../../../../base/version.ts';
 import type { EtcdCall } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { permissionDenied, translated } from './service-errors.ts';
@@ -158,10 +157,6 @@ export class StoreHost {
   }
 
   async #attach(): Promise<void> {
-    if (this.#storePorts.kv.clusterVersion() < SINCE.coordination) {
-      const message = `etcdserver: not capable until every node runs version ${SINCE.coordination} or newer`;
-      throw new EtcdError('UNAVAILABLE', message);
-    }
     const version = await this.#loadCatalog();
     const { tables, cache } = version;
     let store = this.#opened?.store;
@@ -248,7 +243,7 @@ function admit(version: KeyCatalogVersion, { roleOid }: Caller, needed: string):
   return role;
 }
 
-/** The node reports a start-up, an unfinished upgrade or a lost quorum elsewhere. */
+/** The node reports a start-up or a lost quorum elsewhere. */
 function isTransient(error: unknown): boolean {
   if (error instanceof EtcdError) return error.status === 'UNAVAILABLE';
   if (!(error instanceof SqlError)) return error instanceof KvError;

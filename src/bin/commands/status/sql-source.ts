@@ -2,7 +2,6 @@
 import type { CatalogProblem } from '../../../../sql/session/catalog-check.ts';
 import { diagnose } from '../../../app/admin/diagnose.ts';
 import type { Finding } from '../../../app/admin/findings.ts';
-import { aboutNode } from '../../../app/admin/findings.ts';
 import type { NodeStatus } from '../../../app/admin/status.ts';
 import { NO_RESPONSE } from '../../../app/admin/status.ts';
 import type { Address } from '../../../app/client/connection-parameters.ts';
@@ -26,8 +25,6 @@ export interface NodeRow {
 
 const STATUS_MS = 10_000;
 const CATALOG_CHECK_MS = 60_000;
-/** The first release that reports its status over SQL. */
-const STATUS_SINCE = 4;
 /** A node rejects a login with these SQLSTATEs if it has no majority from which to read the roles. */
 const NO_MAJORITY_CODES = ['57P03', '58000'];
 
@@ -130,21 +127,12 @@ function describeAddress(address: Address, { name }: Connector): string {
 
 function surveyOf(rows: readonly NodeRow[]): Survey {
   const own = rows.find(({ isCurrent }) => isCurrent)?.status;
-  const isMixed = (own?.clusterVersion ?? 0) < STATUS_SINCE;
-  const isOlder = ({ isUp, status }: NodeRow): boolean => isMixed && isUp && status === undefined;
-  const nodes = rows
-    .filter((row) => !isOlder(row))
-    .map(({ nodeId, status }) => {
-      const host = status?.host ?? own?.peers.find((peer) => peer.nodeId === nodeId)?.host;
-      const address = `node ${nodeId} at ${host ?? 'an unknown host'}`;
-      return { address, nodeId, ...(status === undefined ? { problem: NO_RESPONSE } : { status }) };
-    });
-  const text =
-    'it is up, but its release reports its status only over HTTP: use --http to check it';
-  const findings = rows
-    .filter(isOlder)
-    .map(({ nodeId }) => aboutNode(nodeId, 'no-metrics', text, 'notice'));
-  return { nodes, findings };
+  const nodes = rows.map(({ nodeId, status }) => {
+    const host = status?.host ?? own?.peers.find((peer) => peer.nodeId === nodeId)?.host;
+    const address = `node ${nodeId} at ${host ?? 'an unknown host'}`;
+    return { address, nodeId, ...(status === undefined ? { problem: NO_RESPONSE } : { status }) };
+  });
+  return { nodes, findings: [] };
 }
 
 function isUnavailable({ nodes }: Survey): boolean {

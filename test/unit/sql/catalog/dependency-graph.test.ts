@@ -1,10 +1,8 @@
 /** Tests the rebuild of the dependency graph after an older release, and that the consistency check finds damage. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';
-import { encodeSchemaVersion } from '../../../../sql/catalog/store/schema-version.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import type { KvClient, KvTxn } from '../../../../base/kv/kv-client.ts';
-import { SINCE } from '../../../../base/version.ts';
 import {
   deleteAll,
   editCatalog,
@@ -118,6 +116,17 @@ describe('the catalog of an older release', () => {
     expect(await linesOf(session, 'CREATE TABLE x (); SET ROLE r; SELECT f()')).toEqual(['open']);
   });
 
+  it('is not rebuilt if version 4 has stamped it in a mixed cluster', async () => {
+    const session = await sessionAfter((kv) =>
+      editCatalog(kv, async (txn) => {
+        await deleteAll(txn, 'dependencies');
+        await txn.put(FIRST_KEYS.key('version'), Buffer.from('1+'), undefined);
+      }),
+    );
+    await linesOf(session, 'CREATE TABLE x ()');
+    expect((await linesOf(session, CHECK)).join()).toContain('has missing or wrong edges');
+  });
+
   it('is rebuilt again if the rebuild is rolled back to a savepoint', async () => {
     const session = await sessionAfter(removeDependencyGraph);
     await linesOf(
@@ -129,7 +138,7 @@ describe('the catalog of an older release', () => {
 });
 
 describe('concurrent schema changes', () => {
-  it('do not conflict when all nodes maintain the graph', async () => {
+  it('do not conflict once the graph exists', async () => {
     const harness = makeHarness();
     const [a, b] = [await harness.open(), await harness.open()];
     await linesOf(a, 'BEGIN; CREATE TABLE a ()');
@@ -137,16 +146,17 @@ describe('concurrent schema changes', () => {
     await expect(linesOf(a, 'COMMIT')).resolves.toEqual([]);
   });
 
-  it('cannot hide the change of an older node', async () => {
-    const harness = makeHarness();
-    vi.spyOn(harness.kv, 'clusterVersion').mockReturnValue(SINCE.dependencyGraph - 1);
-    const session = await harness.open();
-    await linesOf(session, 'CREATE TABLE first ()');
-    await linesOf(session, 'BEGIN; CREATE TABLE a ()');
-    await editCatalog(harness.kv, async (txn) =>
-      txn.put(FIRST_KEYS.key('version'), encodeSchemaVersion(1n, 'stale'), undefined),
-    );
-    await expect(linesOf(session, 'COMMIT')).rejects.toMatchObject({ sqlState: '40001' });
+  it('migrate an older catalog only once, even on two nodes', async () => {
+    const { kv, time, open } = makeHarness();
+    await linesOf(await open(), 'CREATE TYPE mood AS ENUM ()');
+    await removeDependencyGraph(kv);
+    const [a, b] = [await harnessOver(kv, time).open(), await harnessOver(kv, time).open()];
+    await linesOf(a, 'BEGIN; CREATE TABLE a ()');
+    await linesOf(b, 'CREATE TABLE b (m mood)');
+    await expect(linesOf(a, 'COMMIT')).rejects.toMatchObject({ sqlState: '40001' });
+    await linesOf(a, 'CREATE TABLE a ()');
+    expect(await linesOf(a, CHECK)).toEqual([]);
+    await expect(linesOf(a, 'DROP TYPE mood')).rejects.toMatchObject({ sqlState: '2BP01' });
   });
 });
 

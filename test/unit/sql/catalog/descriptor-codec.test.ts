@@ -1,4 +1,4 @@
-/** Checks that descriptors are stored as earlier versions expect them, and that those of later versions are rejected. */
+/** Checks that the descriptors of earlier versions are read, and that those of later versions are rejected. */
 import { expect, it } from 'vitest';
 import {
   decodeDescriptor,
@@ -19,11 +19,11 @@ function bytesWith(change: (text: string) => string): Uint8Array {
 }
 
 it('rejects an unknown descriptor format', () => {
-  const later = bytesWith((text) => text.replace('"format":1', '"format":999'));
+  const later = bytesWith((text) => text.replace('"format":16', '"format":17'));
   expect(() => decodeDescriptor(later)).toThrow(
     expect.objectContaining({
       sqlState: 'XX000',
-      message: expect.stringContaining('descriptor has unknown format 999') as string,
+      message: expect.stringContaining('descriptor has unknown format 17') as string,
     }),
   );
 });
@@ -38,25 +38,7 @@ it('rejects a column of an unknown type', () => {
   );
 });
 
-it('writes tables with row security so that earlier versions refuse them', () => {
-  const builder = TableBuilder.create(20000, 'public', 't');
-  builder.rowSecurity = { isEnabled: true, isForced: false, policies: [] };
-  const table = builder.finish();
-  const bytes = encodeDescriptor(table);
-  expect(JSON.parse(Buffer.from(bytes).toString('utf8'))).toMatchObject({ format: 8 });
-  expect(decodeDescriptor(bytes)).toMatchObject({ rowSecurity: table.rowSecurity });
-});
-
-it('marks a table with the highest format that one of its parts needs', () => {
-  const builder = TableBuilder.create(20000, 'public', 't');
-  builder.addColumn({ name: 'a', type: INT4 });
-  const plain = builder.finish();
-  const columns = plain.columns.map((column) => ({ ...column, generatedSql: '1' }));
-  const bytes = encodeDescriptor({ ...plain, columns, triggers: [] });
-  expect(JSON.parse(Buffer.from(bytes).toString('utf8'))).toMatchObject({ format: 14 });
-});
-
-it('stores a called function as a record type, whose fields override its signature', () => {
+it('reads a called function, also as the record type of version 4, whose fields override its signature', () => {
   const routine: RoutineDescriptor = {
     ...ROUTINE_DEFAULTS,
     id: 20001,
@@ -72,11 +54,13 @@ it('stores a called function as a record type, whose fields override its signatu
   const builder = TableBuilder.create(20000, 'public', 't');
   builder.checks = [{ name: 'c', sql: 'public.f(1)', types: [routine] }];
   const text = Buffer.from(encodeDescriptor(builder.finish())).toString('utf8');
-  const fields = [INT4, BOOL].map((type) => ({ name: '', type }));
-  expect(text).toContain(JSON.stringify({ types: [{ ...RECORD, fields, routine }] }).slice(1, -1));
+  expect(decodeDescriptor(Buffer.from(text, 'utf8'))).toMatchObject({ checks: builder.checks });
 
-  // An older release changes a type only in the fields.
-  const changed = text.replace(JSON.stringify(fields[0]), JSON.stringify({ name: '', type: INT8 }));
+  const fields = [INT8, BOOL].map((type) => ({ name: '', type }));
+  const changed = text.replace(
+    JSON.stringify(routine),
+    JSON.stringify({ ...RECORD, fields, routine }),
+  );
   expect(decodeDescriptor(Buffer.from(changed, 'utf8'))).toMatchObject({
     checks: [{ types: [{ ...routine, parameters: [{ mode: 'in', type: INT8 }] }] }],
   });

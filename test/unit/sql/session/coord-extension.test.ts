@@ -1,7 +1,6 @@
 /** The `coord` extension in restores and copies, in an older cluster, and over the days in which outcomes expire. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { SINCE } from '../../../../base/version.ts';
 import { restoringHarness } from '../../../support/local-backups.ts';
 import type { LocalKv } from '../../../support/local-kv.ts';
 import type { Harness } from '../../../support/sql-harness.ts';
@@ -106,14 +105,6 @@ describe('a restore', () => {
     loader.close();
     await expectWorking(target, session);
   });
-});
-
-it('is refused while the cluster has an older node', async () => {
-  const target = restoringHarness({ source: await newSource() });
-  vi.spyOn(target.kv, 'clusterVersion').mockReturnValue(SINCE.coordination - 1);
-  const session = await target.open();
-  for (const sql of ['CREATE EXTENSION coord', "RESTORE DATABASE quorate AS shop FROM 'file:b'"])
-    await expect(linesOf(session, sql)).rejects.toThrow(/requires cluster version/);
 });
 
 describe('outcomes', () => {

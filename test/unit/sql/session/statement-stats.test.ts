@@ -1,15 +1,10 @@
 /** Checks the statement statistics where they depend on time, on memory or on several nodes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
-  forOlderRelease,
-  fromOlderRelease,
-} from '../../../../sql/session/stats/older-statement-stats.ts';
-import {
   countCall,
   countFailure,
   noRuns,
   percentileMs,
-  spreadOf,
   sumOfRuns,
 } from '../../../../sql/session/stats/run-counts.ts';
 import { StatementStats } from '../../../../sql/session/stats/statement-stats.ts';
@@ -92,15 +87,6 @@ describe("a node's statement statistics", () => {
     expect(await countFor(true)).toBe(501);
     stats.reset({ user: undefined, database: undefined, id: undefined });
     expect(await countFor(true)).toBe(0);
-  });
-
-  it('exchanges successful calls with a node of release 3', () => {
-    const { stats, ran } = nodeStats();
-    for (const ms of [1, 3, 'failed'] as const) ran('SELECT a', ms);
-    ran('SELECT b', 'failed');
-    const older = forOlderRelease(stats.report('all'));
-    expect(older.statements).toMatchObject([{ text: 'SELECT a', calls: 2, totalMs: 4, spread: 2 }]);
-    expect(spreadOf(fromOlderRelease(older).entries[0]!.total)).toBe(2);
   });
 });
 

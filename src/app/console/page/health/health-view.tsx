@@ -67,7 +67,7 @@ export function HealthView({ isShown }: ViewProps) {
         {history && history.missing.length > 0 && (
           <p class="faint">
             The charts lack the history of {nodesInWords(history.missing)}. A node provides it only
-            while it is reachable, and not if it runs an older version.
+            while it is reachable.
           </p>
         )}
         <div class="charts">

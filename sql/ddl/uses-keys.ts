@@ -1,6 +1,6 @@
 /**
- * What nodes of releases without the dependency graph need during a rolling upgrade. It is derived from the descriptors,
- * and this release never reads it.
+ * The `uses` keys, in which version 3 looked up dependents. Nothing reads them now. They are still written because the
+ * consistency check of version 4 reports missing ones, and can go when `OLDEST_PEER_VERSION` is 5.
  */
 import type { Address, Dependency } from '../catalog/dependencies.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
@@ -11,7 +11,7 @@ import { userTypesIn } from '../types/user-types.ts';
 const READERS: ReadonlySet<Address['kind']> = new Set(['rule', 'policy', 'trigger', 'routine']);
 
 /**
- * Returns the ids under which older releases expect a descriptor in their `uses` keys: the objects that its stored SQL
+ * Returns the ids under which a descriptor has `uses` keys: the objects that its stored SQL
  * names, and the array OIDs of the row types that it embeds.
  */
 export function idsUsedBy(descriptor: Descriptor, edges: readonly Dependency[]): readonly number[] {
@@ -22,14 +22,4 @@ export function idsUsedBy(descriptor: Descriptor, edges: readonly Dependency[]):
     ({ schema }) => schema !== undefined,
   );
   return [...named.map(({ to }) => to.id), ...rows.map(({ oid }) => ENUM_ARRAY_OID_OFFSET + oid)];
-}
-
-/**
- * Removes a sequence's list of the columns that use it, which this release does not maintain. Without the list, older
- * releases search all tables.
- */
-export function withoutUserList(descriptor: Descriptor): Descriptor {
-  if (!('usedBy' in descriptor)) return descriptor;
-  const without = { ...descriptor, usedBy: undefined };
-  return without;
 }

@@ -1,16 +1,16 @@
 /** Resolves the names in the SQL-standard bodies and parameter defaults that an older release stored as plain text. */
-import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { ownerOf, privilegesOfRole, roleWithOid } from '../../catalog/roles/role-privileges.ts';
-import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
-import { resolvedBodyOf, usesOfRoutine } from '../../catalog/routines/routines.ts';
-import { isTemporaryId, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { parseSearchPath } from '../../parser/names/search-path.ts';
-import { parseExpression } from '../../parser/parse.ts';
-import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
-import { resolveDefault, resolveStandardBody } from './create-routine.ts';
-import { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
+import { ownerOf, privilegesOfRole, roleWithOid } from '../catalog/roles/role-privileges.ts';
+import type { RoutineDescriptor, RoutineParameter } from '../catalog/routines/routines.ts';
+import { resolvedBodyOf, usesOfRoutine } from '../catalog/routines/routines.ts';
+import { isTemporaryId, pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { parseSearchPath } from '../parser/names/search-path.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { withNamesInTxn } from '../ddl/names/names-in-txn.ts';
+import { resolveDefault, resolveStandardBody } from '../objects/routine/create-routine.ts';
+import { SchemaEditor } from '../ddl/schema-editor.ts';
 
 /** A text that no longer binds stays as it is, and reports its error when the routine is called. */
 export function* resolveStoredNames(asked: SchemaEditor, routine: RoutineDescriptor): Steps<void> {
